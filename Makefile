@@ -13,7 +13,7 @@ CACHE   ?= $(CURDIR)/.cache
 
 # Everything but the small C program and the libcontainer launcher is pure Go.
 export CGO_ENABLED := 0
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false -trimpath
 
 SKIFF_LDFLAGS   := -s -w -X $(MODULE)/version.Commit=$(COMMIT)
 KUBECTL_LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(KUBERNETES) \

@@ -9,7 +9,7 @@ VERSION := v1.37.2
 TAGS := selinux,notest,grpcnotrace
 LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(VERSION) -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37
 export CGO_ENABLED := 0
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false -trimpath
 
 STAMP := $(CACHE)/stamps/upstream-$(shell cat go.mod go.sum Makefile | sha256sum | cut -c1-16)
 ETCD_STAMP := $(CACHE)/stamps/etcd-$(shell cat images/go.mod images/go.sum Makefile | sha256sum | cut -c1-16)

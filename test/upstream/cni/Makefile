@@ -2,7 +2,7 @@
 GO ?= go
 CACHE ?= $(CURDIR)/../../../.cache
 export CGO_ENABLED := 0
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false -trimpath
 
 PLUGINS := $(addprefix $(CACHE)/cni/,bridge ptp loopback host-local portmap whereabouts)
 WHEREABOUTS = $(shell $(GO) list -m -f '{{.Dir}}' github.com/k8snetworkplumbingwg/whereabouts)

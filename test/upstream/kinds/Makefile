@@ -5,7 +5,7 @@ TWINS ?= $(CACHE)/twins
 SKIFF ?= $(CURDIR)/../../../bin/skiff
 RESULTS ?= $(CURDIR)/../results/kinds.jsonl
 export CGO_ENABLED := 0
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false -trimpath
 
 .PHONY: test
 test: build

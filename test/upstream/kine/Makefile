@@ -2,7 +2,7 @@
 GO ?= go
 CACHE ?= $(CURDIR)/../../../.cache
 export CGO_ENABLED := 0
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false -trimpath
 
 .PHONY: test
 test: $(CACHE)/kine

@@ -5,7 +5,7 @@ VERSION := v1.37.2
 TAGS := selinux,notest,grpcnotrace
 LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(VERSION) -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37
 export CGO_ENABLED := 0
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false -trimpath
 
 $(CACHE)/twins/kubeadm: go.mod
 	@mkdir -p $(CACHE)/twins

@@ -12,7 +12,7 @@ ETCD_VERSION := v3.7.3
 TAGS := selinux,notest,grpcnotrace
 LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(VERSION) -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37
 export CGO_ENABLED := 0
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false -trimpath
 
 sum = $(shell cat $(1)/go.mod $(1)/go.sum Makefile | sha256sum | cut -c1-16)
 KUBERNETES := kube-apiserver kube-scheduler kube-controller-manager kubelet kube-proxy
