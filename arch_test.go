@@ -25,6 +25,7 @@ type layer struct {
 }
 
 var lattice = []layer{
+	{"internal", nil}, // every layer may use it
 	{"version", nil},
 	{"component", nil},
 	{"store", nil},
@@ -139,7 +140,7 @@ func TestLattice(t *testing.T) {
 		l := lattice[i]
 		for _, imp := range f.imports {
 			own, ok := strings.CutPrefix(imp, module)
-			if !ok || within(own, l.dir) || slices.Contains(l.uses, "*") {
+			if !ok || within(own, l.dir) || within(own, "internal") || slices.Contains(l.uses, "*") {
 				continue
 			}
 			if !slices.ContainsFunc(l.uses, func(u string) bool { return within(own, u) }) {
