@@ -60,6 +60,7 @@ type Config struct {
 	// Profiling serves profiles of the process below profiling.Path.
 	Profiling bool
 	Logger    *slog.Logger
+	Options   Options
 }
 
 // Server serves the kubelet's API.
