@@ -4,6 +4,7 @@ package mount
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -84,54 +86,65 @@ func (Kernel) Unmount(target string) error {
 	return fmt.Errorf("unmount %s: %w", target, err)
 }
 
-// Under implements Table.
+// Under implements Table. If dir leads through symbolic links, so do the results.
 func (Kernel) Under(dir string) ([]string, error) {
+	resolved, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, fmt.Errorf("read the mount table: %w", err)
+	}
+	resolved = resolve(resolved)
 	f, err := os.Open("/proc/self/mountinfo")
 	if err != nil {
 		return nil, fmt.Errorf("read the mount table: %w", err)
 	}
 	defer f.Close()
-	return parse(f, dir)
+	points, err := parse(f, resolved)
+	for i, p := range points {
+		points[i] = filepath.Join(dir, strings.TrimPrefix(p, resolved))
+	}
+	return points, err
 }
 
-// parse reads proc_pid_mountinfo(5): the fifth field is the mount point.
+// resolve follows the symbolic links in the accessible part of an absolute path.
+func resolve(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	if path == "/" {
+		return path
+	}
+	return filepath.Join(resolve(filepath.Dir(path)), filepath.Base(path))
+}
+
+// maxLine is below the longest line that mountinfo accepts. Only the options of an overlay
+// with hundreds of layers exceed it, and they are not needed.
+const maxLine = 60 << 10
+
+// parse returns the mount points at and below dir in a proc_pid_mountinfo(5) table.
 func parse(r io.Reader, dir string) ([]string, error) {
 	dir = filepath.Clean(dir)
-	var out []string
-	sc := bufio.NewScanner(r)
-	sc.Buffer(make([]byte, 0, 64<<10), 1<<20)
-	for sc.Scan() {
-		fields := strings.SplitN(sc.Text(), " ", 6)
-		if len(fields) < 6 {
-			continue
-		}
-		point := unescape(fields[4])
-		if point == dir || strings.HasPrefix(point, strings.TrimSuffix(dir, "/")+"/") {
-			out = append(out, point)
-		}
+	var table bytes.Buffer
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, 4<<20)
+	for lines.Scan() {
+		table.Write(lines.Bytes()[:min(len(lines.Bytes()), maxLine)])
+		table.WriteByte('\n')
 	}
-	if err := sc.Err(); err != nil {
+	mounts, err := mountinfo.GetMountsFromReader(&table, func(m *mountinfo.Info) (skip, stop bool) {
+		return !within(m.Mountpoint, dir), false
+	})
+	if err = errors.Join(lines.Err(), err); err != nil {
 		return nil, fmt.Errorf("read the mount table: %w", err)
+	}
+	var out []string
+	for _, m := range mounts {
+		out = append(out, m.Mountpoint)
 	}
 	sort.SliceStable(out, func(i, j int) bool { return len(out[i]) > len(out[j]) })
 	return out, nil
 }
 
-// unescape turns the table's \040 and the like back into bytes.
-func unescape(s string) string {
-	if !strings.Contains(s, `\`) {
-		return s
-	}
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+3 < len(s) {
-			if n, err := strconv.ParseUint(s[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return b.String()
+// within reports whether path is dir or below it.
+func within(path, dir string) bool {
+	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
