@@ -42,7 +42,8 @@ var lattice = []layer{
 	{"cluster", []string{"*"}},
 	{"cmd/hello", nil},
 	{"cmd/kubectl", nil},
-	{"cmd/skiff", []string{"cluster", "containers", "version", "kubelet", "scheduler", "controllers", "cloud", "proxy", "apiserver"}},
+	{"cmd/internal", []string{"cluster", "containers", "version", "kubelet", "scheduler", "controllers", "cloud", "proxy", "apiserver"}},
+	{"cmd/skiff", []string{"cmd/internal/cli"}},
 	{"sim", []string{"*"}},
 	{"test", []string{"*"}},
 }

@@ -16,28 +16,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/serving"
 )
 
-// poll tries until it works. What it asks is another process, so there is nothing to wait on.
-func poll(ctx context.Context, every time.Duration, try func(context.Context) error) error {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		err := try(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
-func waitAPI(ctx context.Context, c *Config, p Paths) error {
+func waitAPI(ctx context.Context, c *config.Config, p config.Paths) error {
 	ca, err := os.ReadFile(p.PKI() + "/ca.crt")
 	if err != nil {
 		return fmt.Errorf("read CA: %w", err)
@@ -46,7 +31,7 @@ func waitAPI(ctx context.Context, c *Config, p Paths) error {
 	pool.AppendCertsFromPEM(ca)
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}}
 	defer client.CloseIdleConnections()
-	return poll(ctx, 10*time.Millisecond, func(ctx context.Context) error {
+	return serving.Poll(ctx, 10*time.Millisecond, func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Server()+"/readyz", nil)
 		if err != nil {
 			return err
@@ -64,23 +49,13 @@ func waitAPI(ctx context.Context, c *Config, p Paths) error {
 	})
 }
 
-// AdminConfig is the client configuration of the admin kubeconfig, for this host's API server.
-func AdminConfig(p Paths) (*rest.Config, error) {
-	cfg, err := clientcmd.BuildConfigFromFlags("", p.Kubeconfig())
-	if err != nil {
-		return nil, fmt.Errorf("read kubeconfig: %w", err)
-	}
-	if c, err := Load(p.Dir); err == nil && c.ControlPlaneEndpoint != "" {
-		cfg.Host = c.Server() // the kubeconfig names what stands in front of it
-	}
-	return cfg, nil
+func waitNode(ctx context.Context, c *config.Config, p config.Paths) error {
+	return waitReady(ctx, p, c.NodeName)
 }
 
-func waitNode(ctx context.Context, c *Config, p Paths) error { return waitReady(ctx, p, c.NodeName) }
-
 // waitReady returns once all these nodes are.
-func waitReady(ctx context.Context, p Paths, names ...string) error {
-	client, err := adminClient(p)
+func waitReady(ctx context.Context, p config.Paths, names ...string) error {
+	client, err := admin.Client(p)
 	if err != nil {
 		return err
 	}
@@ -90,18 +65,6 @@ func waitReady(ctx context.Context, p Paths, names ...string) error {
 		}
 	}
 	return nil
-}
-
-func adminClient(p Paths) (kubernetes.Interface, error) {
-	cfg, err := AdminConfig(p)
-	if err != nil {
-		return nil, err
-	}
-	client, err := kubernetes.NewForConfig(cfg)
-	if err != nil {
-		return nil, fmt.Errorf("make client: %w", err)
-	}
-	return client, nil
 }
 
 func waitOneReady(ctx context.Context, client kubernetes.Interface, name string) error {
@@ -141,13 +104,13 @@ func nodeReady(n *corev1.Node) (bool, error) {
 }
 
 // waitDNS asks the cluster IP, so that it proves Services as well.
-func waitDNS(ctx context.Context, c *Config, _ Paths) error {
-	server := net.JoinHostPort(c.ServiceIP(dnsServiceIndex).String(), "53")
+func waitDNS(ctx context.Context, c *config.Config, _ config.Paths) error {
+	server := net.JoinHostPort(c.ServiceIP(config.DNSServiceIndex).String(), "53")
 	r := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		d := net.Dialer{Timeout: time.Second}
 		return d.DialContext(ctx, network, server)
 	}}
-	return poll(ctx, 20*time.Millisecond, func(ctx context.Context) error {
+	return serving.Poll(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		_, err := r.LookupHost(ctx, "kubernetes.default.svc."+c.Domain+".")

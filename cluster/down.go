@@ -9,6 +9,9 @@ import (
 	"os"
 	"time"
 
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/node"
 	"github.com/skiff-k8s/skiff/cluster/process"
 	"github.com/skiff-k8s/skiff/host/cgroup"
 	"github.com/skiff-k8s/skiff/host/mount"
@@ -26,7 +29,7 @@ type DownOptions struct {
 // link and nftables table that it made. It works from what is on disk, so it also cleans
 // up after processes that were killed. Idempotent.
 func Down(ctx context.Context, o DownOptions) error {
-	n, _, err := nodeOf(o.Dir)
+	n, _, err := admin.NodeOf(o.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("no cluster in %s; name one with --name or --data-dir", o.Dir)
 	}
@@ -39,26 +42,26 @@ func Down(ctx context.Context, o DownOptions) error {
 	if n.PartOf != "" {
 		return fmt.Errorf("%s is the further node %s of a cluster; take it away with skiff node rm %s", o.Dir, n.NodeName, n.NodeName)
 	}
-	c, err := Load(o.Dir)
+	c, err := config.Load(o.Dir)
 	if errors.Is(err, fs.ErrNotExist) { // a node that joined
-		c, err = &Config{ID: n.ClusterID}, nil
+		c, err = &config.Config{ID: n.ClusterID}, nil
 	}
 	if err != nil {
 		return err
 	}
-	p := Paths{o.Dir}
+	p := config.Paths{Dir: o.Dir}
 	s := newSteps(o.Progress)
 	var errs []error
 	for _, step := range []struct {
 		name string
 		do   func() error
 	}{
-		{"further nodes ended", func() error { return c.endNodes(ctx, Paths{o.Dir}) }},
-		{"node process ended", func() error { return process.Stop(ctx, p.Lock(Node), 20*time.Second) }},
-		{"control plane ended", func() error { return process.Stop(ctx, p.Lock(ControlPlane), 20*time.Second) }},
-		{"containers ended", func() error { return purgeContainers(ctx, n, p) }},
+		{"further nodes ended", func() error { return endNodes(ctx, c, config.Paths{Dir: o.Dir}) }},
+		{"node process ended", func() error { return process.Stop(ctx, p.Lock(config.Node), 20*time.Second) }},
+		{"control plane ended", func() error { return process.Stop(ctx, p.Lock(config.ControlPlane), 20*time.Second) }},
+		{"containers ended", func() error { return node.PurgeContainers(ctx, n, p) }},
 		{"network removed", func() error {
-			return errors.Join(n.removeProxyRules(p), n.removePodNetwork(p))
+			return errors.Join(node.RemoveNodeProxyRules(n, p), node.RemovePodNetwork(n, p))
 		}},
 		{"mounts and cgroups removed", func() error {
 			return errors.Join(unmountBelow(p.Dir), removeCgroups(n.CgroupRoot))
@@ -83,7 +86,7 @@ func Down(ctx context.Context, o DownOptions) error {
 
 // removeData removes the data directory, cluster.json or node.json last: what a crash leaves
 // is still known as a cluster's or node's, and the next purge goes on.
-func removeData(p Paths) error {
+func removeData(p config.Paths) error {
 	entries, err := os.ReadDir(p.Dir)
 	if err != nil {
 		return err

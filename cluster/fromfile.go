@@ -14,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/skiff-k8s/skiff/cluster/clusterfile"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/controlplane"
 	"github.com/skiff-k8s/skiff/cluster/manifests"
 	"github.com/skiff-k8s/skiff/cluster/process"
 	"github.com/skiff-k8s/skiff/containers/image"
@@ -64,16 +66,16 @@ func fileOptions(o *UpOptions, fresh bool) {
 
 // checkFile refuses what a cluster cannot change any more, and what cannot be on this host. It
 // changes nothing; running says whether the cluster's own processes may have its ports.
-func (c *Config) checkFile(f *clusterfile.File, fresh, running bool) error {
+func checkFile(c *config.Config, f *clusterfile.File, fresh, running bool) error {
 	if f == nil {
 		return nil
 	}
 	if !fresh {
-		if err := c.refuseOtherFirst(f); err != nil {
+		if err := refuseOtherFirst(c, f); err != nil {
 			return err
 		}
 	}
-	nodes, _, err := c.nodesOf(f, fresh)
+	nodes, _, err := nodesOf(c, f, fresh)
 	if err != nil {
 		return err
 	}
@@ -83,18 +85,18 @@ func (c *Config) checkFile(f *clusterfile.File, fresh, running bool) error {
 	}
 	for i, m := range f.Ports {
 		path := fmt.Sprintf("ports[%d]", i)
-		if m.Node != "" && m.Node != first && !slices.ContainsFunc(nodes, func(s NodeSpec) bool { return s.Name == m.Node }) {
+		if m.Node != "" && m.Node != first && !slices.ContainsFunc(nodes, func(s config.NodeSpec) bool { return s.Name == m.Node }) {
 			return f.Errorf(path+".node", "there is no node %s on this host; give it a name in nodes", m.Node)
 		}
-		for _, own := range c.ports() {
+		for _, own := range c.ListenPorts() {
 			if m.Protocol == string(corev1.ProtocolTCP) && m.HostPort == own {
 				return f.Errorf(path+".hostPort", "%d is a port of the cluster itself", m.HostPort)
 			}
 		}
-		if running && slices.ContainsFunc(c.Ports, func(o PortMapping) bool { return o.HostPort == m.HostPort && o.Protocol == m.Protocol }) {
+		if running && slices.ContainsFunc(c.Ports, func(o config.PortMapping) bool { return o.HostPort == m.HostPort && o.Protocol == m.Protocol }) {
 			continue // it is this cluster that listens there
 		}
-		if err := PortMapping(m).to(netip.IPv6Unspecified()).Free(); err != nil {
+		if err := config.PortMapping(m).To(netip.IPv6Unspecified()).Free(); err != nil {
 			return f.Errorf(path+".hostPort", "%s (what listens there: ss -lnp 'sport = :%d')", err, m.HostPort)
 		}
 	}
@@ -127,7 +129,7 @@ func unwrapPath(err error, path string) error {
 }
 
 // refuseOtherFirst says what of the first node stays.
-func (c *Config) refuseOtherFirst(f *clusterfile.File) error {
+func refuseOtherFirst(c *config.Config, f *clusterfile.File) error {
 	if f.Network.NodeIPs != nil && !slices.Equal(f.Network.NodeIPs, c.NodeIPs) {
 		return f.Errorf("network.nodeIPs", "cluster %q was made with %s, which stays; leave it out", c.Name, joinStrings(c.NodeIPs))
 	}
@@ -138,11 +140,11 @@ func (c *Config) refuseOtherFirst(f *clusterfile.File) error {
 	if n.Name != "" && n.Name != c.NodeName {
 		return f.Errorf("nodes[0].name", "the first node is %s, which stays; leave it out", c.NodeName)
 	}
-	return c.sameAsRegistered(f, "nodes[0]", NodeSpec{Name: c.NodeName, Labels: c.Labels, Taints: c.Taints}, n)
+	return sameAsRegistered(c, f, "nodes[0]", config.NodeSpec{Name: c.NodeName, Labels: c.Labels, Taints: c.Taints}, n)
 }
 
 // sameAsRegistered refuses labels and taints that a node was not registered with.
-func (c *Config) sameAsRegistered(f *clusterfile.File, path string, have NodeSpec, want clusterfile.Node) error {
+func sameAsRegistered(c *config.Config, f *clusterfile.File, path string, have config.NodeSpec, want clusterfile.Node) error {
 	if f.Has(path+".labels") && !maps.Equal(have.Labels, want.Labels) {
 		return f.Errorf(path+".labels", "node %s was registered with others; change them with kubectl label node %s", have.Name, have.Name)
 	}
@@ -170,12 +172,12 @@ func joinStrings[T fmt.Stringer](in []T) string {
 
 // nodesOf are the further nodes that a file wants, and those there are that it does not. A file
 // without nodes wants what there is. Nodes without a name are any that are alike.
-func (c *Config) nodesOf(f *clusterfile.File, fresh bool) (want []NodeSpec, surplus []string, err error) {
+func nodesOf(c *config.Config, f *clusterfile.File, fresh bool) (want []config.NodeSpec, surplus []string, err error) {
 	if f.Nodes == nil {
 		return c.Nodes, nil, nil
 	}
-	left := c.staying()
-	take := func(match func(NodeSpec) bool) *NodeSpec {
+	left := c.Staying()
+	take := func(match func(config.NodeSpec) bool) *config.NodeSpec {
 		i := slices.IndexFunc(left, match)
 		if i < 0 {
 			return nil
@@ -211,9 +213,9 @@ func (c *Config) nodesOf(f *clusterfile.File, fresh bool) (want []NodeSpec, surp
 		if p.node.Name == c.NodeName && !fresh {
 			return nil, nil, f.Errorf(p.path+".name", "%s is the first node", c.NodeName)
 		}
-		spec := NodeSpec{Name: p.node.Name, Labels: p.node.Labels, Taints: taintsOf(p.node.Taints)}
-		if s := take(func(s NodeSpec) bool { return s.Name == p.node.Name }); s != nil {
-			if err := c.sameAsRegistered(f, p.path, *s, p.node); err != nil {
+		spec := config.NodeSpec{Name: p.node.Name, Labels: p.node.Labels, Taints: taintsOf(p.node.Taints)}
+		if s := take(func(s config.NodeSpec) bool { return s.Name == p.node.Name }); s != nil {
+			if err := sameAsRegistered(c, f, p.path, *s, p.node); err != nil {
 				return nil, nil, err
 			}
 			spec = *s
@@ -221,8 +223,10 @@ func (c *Config) nodesOf(f *clusterfile.File, fresh bool) (want []NodeSpec, surp
 		want = append(want, spec)
 	}
 	for _, p := range others {
-		spec := NodeSpec{Labels: p.node.Labels, Taints: taintsOf(p.node.Taints)}
-		if s := take(func(s NodeSpec) bool { return maps.Equal(s.Labels, spec.Labels) && slices.Equal(s.Taints, spec.Taints) }); s != nil {
+		spec := config.NodeSpec{Labels: p.node.Labels, Taints: taintsOf(p.node.Taints)}
+		if s := take(func(s config.NodeSpec) bool {
+			return maps.Equal(s.Labels, spec.Labels) && slices.Equal(s.Taints, spec.Taints)
+		}); s != nil {
 			spec = *s
 		}
 		want = append(want, spec)
@@ -234,17 +238,17 @@ func (c *Config) nodesOf(f *clusterfile.File, fresh bool) (want []NodeSpec, surp
 }
 
 // takeFile makes it the cluster's. Nodes that it does not want stay until they are drained.
-func (c *Config) takeFile(f *clusterfile.File, fresh bool) error {
+func takeFile(c *config.Config, f *clusterfile.File, fresh bool) error {
 	if f == nil {
 		return nil
 	}
-	want, _, err := c.nodesOf(f, fresh)
+	want, _, err := nodesOf(c, f, fresh)
 	if err != nil {
 		return err
 	}
 	if f.Nodes != nil {
 		for _, s := range c.Nodes { // those that leave, or will
-			if !slices.ContainsFunc(want, func(w NodeSpec) bool { return w.Name == s.Name }) {
+			if !slices.ContainsFunc(want, func(w config.NodeSpec) bool { return w.Name == s.Name }) {
 				want = append(want, s)
 			}
 		}
@@ -256,7 +260,7 @@ func (c *Config) takeFile(f *clusterfile.File, fresh bool) error {
 		}
 		for _, s := range want {
 			if s.Name == "" {
-				s.Name = c.freeNodeName()
+				s.Name = freeNodeName(c)
 				c.Nodes = append(c.Nodes, s)
 			}
 		}
@@ -273,23 +277,23 @@ func (c *Config) takeFile(f *clusterfile.File, fresh bool) error {
 	if f.Has("ports") {
 		c.Ports = nil
 		for _, m := range f.Ports {
-			c.Ports = append(c.Ports, PortMapping(m))
+			c.Ports = append(c.Ports, config.PortMapping(m))
 		}
 	}
 	if on := f.Network.Policy; on != nil {
 		c.PodNetwork.NoPolicy = !*on
 	}
 	if m := f.Network.ProxyMode; m != "" {
-		c.PodNetwork.ProxyMode = ProxyMode(m)
+		c.PodNetwork.ProxyMode = config.ProxyMode(m)
 	}
 	if pools := f.Network.LoadBalancerPools; f.Has("network.loadBalancerPools") {
-		if i, err := c.checkPools(pools); err != nil {
+		if i, err := controlplane.CheckPools(c, pools); err != nil {
 			return f.Errorf(fmt.Sprintf("network.loadBalancerPools[%d]", i), "%s", err)
 		}
 		c.LoadBalancerPools = pools
 	}
 	if r := f.Registries; r != nil {
-		c.Registries = &Registries{PlainHTTP: r.PlainHTTP, Mirrors: r.Mirrors}
+		c.Registries = &config.Registries{PlainHTTP: r.PlainHTTP, Mirrors: r.Mirrors}
 		if r.CAFile != "" {
 			if c.Registries.CAFile, err = filepath.Abs(f.Path(r.CAFile)); err != nil {
 				return f.Errorf("registries.caFile", "%s", err)
@@ -339,12 +343,9 @@ func manifestsOf(f *clusterfile.File) (map[string][]byte, error) {
 	return out, nil
 }
 
-// FileManifests is where the manifests that a cluster file names are copied to.
-func (p Paths) FileManifests() string { return filepath.Join(p.Manifests(), "cluster-file") }
-
 // copyManifests makes the directory hold what the file names, and nothing else. A file that
 // says nothing of manifests leaves them.
-func copyManifests(f *clusterfile.File, p Paths) error {
+func copyManifests(f *clusterfile.File, p config.Paths) error {
 	if f == nil || !f.Has("manifests") {
 		return nil
 	}
@@ -362,7 +363,7 @@ func copyManifests(f *clusterfile.File, p Paths) error {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return fmt.Errorf("copy manifests: %w", err)
 		}
-		if err := writeIfChanged(path, text, 0o600); err != nil {
+		if err := config.WriteIfChanged(path, text, 0o600); err != nil {
 			return err
 		}
 	}
@@ -379,14 +380,14 @@ func copyManifests(f *clusterfile.File, p Paths) error {
 // outdated are the roles that run with other settings than the configuration has now.
 func (r *Running) outdated() ([]program, error) {
 	var out []program
-	for _, role := range []Role{ControlPlane, Node} {
-		if told, err := os.ReadFile(r.Paths.settings(role)); err == nil && string(told) != r.Config.settings(role) || err != nil && r.Config.settings(role) != (&Config{}).settings(role) {
+	for _, role := range []config.Role{config.ControlPlane, config.Node} {
+		if told, err := os.ReadFile(r.Paths.Settings(role)); err == nil && string(told) != r.Config.Settings(role) || err != nil && r.Config.Settings(role) != (&config.Config{}).Settings(role) {
 			out = append(out, r.role(role))
 		}
 	}
-	for _, s := range r.Config.staying() {
-		n, err := LoadNode(r.Paths.NodeDir(s.Name).Dir)
-		if err == nil && (!sameSettings(n.Registries, r.Config.Registries) || n.PodNetwork.NoPolicy != r.Config.PodNetwork.NoPolicy || n.PodNetwork.proxyMode() != r.Config.PodNetwork.proxyMode()) {
+	for _, s := range r.Config.Staying() {
+		n, err := config.LoadNode(r.Paths.NodeDir(s.Name).Dir)
+		if err == nil && (!config.SameSettings(n.Registries, r.Config.Registries) || n.PodNetwork.NoPolicy != r.Config.PodNetwork.NoPolicy || n.PodNetwork.EffectiveProxyMode() != r.Config.PodNetwork.EffectiveProxyMode()) {
 			out = append(out, r.agent(s))
 		}
 	}
@@ -405,10 +406,10 @@ func (r *Running) outdated() ([]program, error) {
 
 // Surplus are the further nodes that a running cluster has and a file does not want.
 func Surplus(f *clusterfile.File, dir string) ([]string, error) {
-	c, err := Load(dir)
+	c, err := config.Load(dir)
 	if err != nil {
 		return nil, err
 	}
-	_, surplus, err := c.nodesOf(f, false)
+	_, surplus, err := nodesOf(c, f, false)
 	return surplus, err
 }

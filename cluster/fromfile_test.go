@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/skiff-k8s/skiff/cluster/clusterfile"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
 )
 
 // parsed is a cluster file that lies in dir.
@@ -26,10 +27,10 @@ func parsed(t *testing.T, dir, text string) *clusterfile.File {
 	return f
 }
 
-func fileConfig() *Config {
-	return &Config{Name: "c", NodeName: "first", NodeIPs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, APIPort: 6443, KubeletPort: 10250,
+func fileConfig() *config.Config {
+	return &config.Config{Name: "c", NodeName: "first", NodeIPs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, APIPort: 6443, KubeletPort: 10250,
 		Labels: map[string]string{"role": "front"},
-		Nodes: []NodeSpec{
+		Nodes: []config.NodeSpec{
 			{Name: "a", Labels: map[string]string{"x": "y"}}, {Name: "first-2"}, {Name: "first-3"},
 			{Name: "first-4", Labels: map[string]string{"pool": "w"}}, {Name: "gone", Leaving: true},
 		}}
@@ -49,10 +50,10 @@ func TestNodesFollowTheFile(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, f := fileConfig(), parsed(t, t.TempDir(), tt.file+"\n")
-			if _, surplus, err := c.nodesOf(f, false); err != nil || !slices.Equal(surplus, strings.Fields(tt.surplus)) {
+			if _, surplus, err := nodesOf(c, f, false); err != nil || !slices.Equal(surplus, strings.Fields(tt.surplus)) {
 				t.Errorf("surplus %v, %v; want %s", surplus, err, tt.surplus)
 			}
-			if err := c.takeFile(f, false); err != nil {
+			if err := takeFile(c, f, false); err != nil {
 				t.Fatal(err)
 			}
 			var got []string
@@ -112,14 +113,14 @@ func TestWhatStaysIsRefusedByName(t *testing.T) {
 		{"manifests:\n- bad.yaml", ":4: manifests[0]: " + filepath.Join(dir, "bad.yaml") + ":2: did not find"},
 	} {
 		c := fileConfig()
-		if err := c.checkFile(parsed(t, dir, tt.file+"\n"), false, false); err == nil || !strings.HasPrefix(err.Error(), at+tt.want) || strings.Contains(err.Error(), "\n") {
+		if err := checkFile(c, parsed(t, dir, tt.file+"\n"), false, false); err == nil || !strings.HasPrefix(err.Error(), at+tt.want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s\ngot  %v\nwant %s%s", tt.file, err, at, tt.want)
 		}
 	}
 	// What the cluster itself listens on is no obstacle, nor is what stays as it is.
 	c := fileConfig()
-	c.Ports = []PortMapping{{HostPort: used, NodePort: 2, Protocol: "TCP"}}
-	if err := c.checkFile(parsed(t, dir, fmt.Sprintf("ports: [{hostPort: %d, nodePort: 1, listenAddress: 127.0.0.1}]\nnodes: [{name: first, labels: {role: front}}]\nnetwork: {nodeIPs: [192.0.2.1]}\n", used)), false, true); err != nil {
+	c.Ports = []config.PortMapping{{HostPort: used, NodePort: 2, Protocol: "TCP"}}
+	if err := checkFile(c, parsed(t, dir, fmt.Sprintf("ports: [{hostPort: %d, nodePort: 1, listenAddress: 127.0.0.1}]\nnodes: [{name: first, labels: {role: front}}]\nnetwork: {nodeIPs: [192.0.2.1]}\n", used)), false, true); err != nil {
 		t.Error(err)
 	}
 }
@@ -149,8 +150,8 @@ func TestFileSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c, p := &Config{NodeName: "first", NodeIPs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}, Paths{data}
-	plain := map[Role]string{ControlPlane: c.settings(ControlPlane), Node: c.settings(Node)}
+	c, p := &config.Config{NodeName: "first", NodeIPs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}, config.Paths{Dir: data}
+	plain := map[config.Role]string{config.ControlPlane: c.Settings(config.ControlPlane), config.Node: c.Settings(config.Node)}
 	files := func() string {
 		t.Helper()
 		var all []string
@@ -170,7 +171,7 @@ func TestFileSettings(t *testing.T) {
 		"apiServer: {extraArgs: {profiling: false}}\nnetwork: {proxyMode: iptables, policy: false, loadBalancerPools: [192.0.2.240-192.0.2.250]}\nregistries: {caFile: ca.pem, auth: {r: {username: u, password: p}}}\nmanifests: [a.yaml, m]\n"
 	take := func(text string, fresh bool) error {
 		f := parsed(t, dir, text)
-		return errors.Join(c.takeFile(f, fresh), copyManifests(f, p))
+		return errors.Join(takeFile(c, f, fresh), copyManifests(f, p))
 	}
 	if err := take(full, true); err != nil {
 		t.Fatal(err)
@@ -181,14 +182,14 @@ func TestFileSettings(t *testing.T) {
 	if !slices.Equal(c.LoadBalancerPools, []string{"192.0.2.240-192.0.2.250"}) {
 		t.Errorf("pools %v", c.LoadBalancerPools)
 	}
-	if err := c.takeFile(parsed(t, dir, "network: {loadBalancerPools: [192.0.2.240-192.0.2.250, 192.0.2.0/24]}\n"), false); err == nil || !strings.Contains(err.Error(), "network.loadBalancerPools[1]: it overlaps") {
+	if err := takeFile(c, parsed(t, dir, "network: {loadBalancerPools: [192.0.2.240-192.0.2.250, 192.0.2.0/24]}\n"), false); err == nil || !strings.Contains(err.Error(), "network.loadBalancerPools[1]: it overlaps") {
 		t.Errorf("pools that overlap: %v", err)
 	}
 	if !c.PodNetwork.NoPolicy {
 		t.Error("network policies are enforced")
 	}
-	if c.PodNetwork.proxyMode() != ProxyIPTables {
-		t.Errorf("proxy mode %s", c.PodNetwork.proxyMode())
+	if c.PodNetwork.EffectiveProxyMode() != config.ProxyIPTables {
+		t.Errorf("proxy mode %s", c.PodNetwork.EffectiveProxyMode())
 	}
 	if c.Registries.CAFile != filepath.Join(dir, "ca.pem") || c.Registries.Auth["r"].Password != "p" || c.APIServerArgs["profiling"][0] != "false" {
 		t.Errorf("%+v", c)
@@ -196,11 +197,11 @@ func TestFileSettings(t *testing.T) {
 	if got := files(); got != "cluster-file/00-a.yaml cluster-file/01-m/b/c.json" {
 		t.Errorf("manifests %s", got)
 	}
-	if c.settings(ControlPlane) == plain[ControlPlane] || c.settings(Node) == plain[Node] {
+	if c.Settings(config.ControlPlane) == plain[config.ControlPlane] || c.Settings(config.Node) == plain[config.Node] {
 		t.Error("nothing starts again")
 	}
 	c.Nodes[0].Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
-	if m := c.portMappings(nil); len(m) != 1 || m[0].Target.String() != "192.0.2.2:30080" || m[0].Listen.Port() != 80 {
+	if m := c.PortMappings(nil); len(m) != 1 || m[0].Target.String() != "192.0.2.2:30080" || m[0].Listen.Port() != 80 {
 		t.Errorf("%v", m)
 	}
 	// Another user's file beside those of the cluster file is his.
@@ -208,11 +209,11 @@ func TestFileSettings(t *testing.T) {
 	if err := os.WriteFile(own, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	before := c.settings(Node)
-	if err := take("name: c\n", false); err != nil || c.settings(Node) != before || len(c.Ports) != 1 || files() != "cluster-file/00-a.yaml cluster-file/01-m/b/c.json own.yaml" {
+	before := c.Settings(config.Node)
+	if err := take("name: c\n", false); err != nil || c.Settings(config.Node) != before || len(c.Ports) != 1 || files() != "cluster-file/00-a.yaml cluster-file/01-m/b/c.json own.yaml" {
 		t.Errorf("what is left out does not stay: %v, %v, %s", err, c.Ports, files())
 	}
-	if err := take("ports: []\nnetwork: {loadBalancerPools: []}\napiServer: {extraArgs: {}}\nmanifests: [m]\n", false); err != nil || len(c.Ports) != 0 || c.settings(ControlPlane) != plain[ControlPlane] || files() != "cluster-file/00-m/b/c.json own.yaml" {
+	if err := take("ports: []\nnetwork: {loadBalancerPools: []}\napiServer: {extraArgs: {}}\nmanifests: [m]\n", false); err != nil || len(c.Ports) != 0 || c.Settings(config.ControlPlane) != plain[config.ControlPlane] || files() != "cluster-file/00-m/b/c.json own.yaml" {
 		t.Errorf("%v, %v, %s", err, c.Ports, files())
 	}
 }

@@ -17,34 +17,42 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/controlplane"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
+	"github.com/skiff-k8s/skiff/cluster/internal/join"
+	"github.com/skiff-k8s/skiff/cluster/internal/node"
+	"github.com/skiff-k8s/skiff/cluster/internal/serving"
 )
 
 // server is a control plane as skiff server runs it, in this process.
 type server struct {
-	*Config
-	paths  Paths
+	*config.Config
+	paths  config.Paths
 	client kubernetes.Interface // the administrator's
 }
 
 // newServer runs a control plane until the test ends.
-func newServer(t *testing.T, change func(*Config)) *server {
+func newServer(t *testing.T, change func(*config.Config)) *server {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "server")
-	c, err := LoadOrCreate("test", dir)
+	c, err := config.LoadOrCreate("test", dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.setNodeIPs([]netip.Addr{netip.MustParseAddr("127.0.0.1")})
+	hostnet.SetNodeIPs(c, []netip.Addr{netip.MustParseAddr("127.0.0.1")})
 	c.APIPort = unusedPort(t)
 	if change != nil {
 		change(c)
 	}
-	p := Paths{dir}
-	creds, err := EnsureCredentials(dir, c)
+	p := config.Paths{Dir: dir}
+	creds, err := admin.EnsureCredentials(dir, c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	group, err := newControlPlane(c, p, creds, func(*APIServerConfig, map[string][]string) error { return nil }, slog.New(slog.DiscardHandler))
+	group, err := controlplane.New(c, p, creds, func(*controlplane.APIServerConfig, map[string][]string) error { return nil }, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +70,7 @@ func newServer(t *testing.T, change func(*Config)) *server {
 	if err := waitAPI(limit, c, p); err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := AdminConfig(p)
+	cfg, err := admin.ClientConfig(p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,9 +95,9 @@ func unusedPort(t *testing.T) uint16 {
 	return l.Addr().(*net.TCPAddr).AddrPort().Port()
 }
 
-func (s *server) token(t *testing.T, ttl time.Duration) Token {
+func (s *server) token(t *testing.T, ttl time.Duration) admin.Token {
 	t.Helper()
-	token, err := CreateToken(t.Context(), s.client, s.paths, ttl, t.Name())
+	token, err := admin.CreateToken(t.Context(), s.client, s.paths, ttl, t.Name())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,8 +105,8 @@ func (s *server) token(t *testing.T, ttl time.Duration) Token {
 }
 
 // options join a node of a name.
-func (s *server) options(t *testing.T, node string, token Token) JoinOptions {
-	return JoinOptions{
+func (s *server) options(t *testing.T, node string, token admin.Token) join.JoinOptions {
+	return join.JoinOptions{
 		Dir: filepath.Join(t.TempDir(), "agent"), Server: s.PublicServer(), Token: token.String(),
 		NodeName: node, NodeIPs: []netip.Addr{netip.MustParseAddr("127.0.0.1")},
 		Progress: io.Discard, Logger: slog.New(slog.DiscardHandler),
@@ -107,9 +115,9 @@ func (s *server) options(t *testing.T, node string, token Token) JoinOptions {
 
 // joined is a node that has joined, with its client.
 type joined struct {
-	*NodeConfig
-	paths  Paths
-	creds  *NodeCredentials
+	*config.NodeConfig
+	paths  config.Paths
+	creds  *admin.NodeCredentials
 	client kubernetes.Interface
 }
 
@@ -118,7 +126,7 @@ func (s *server) join(t *testing.T, node string) *joined {
 	o := s.options(t, node, s.token(t, time.Hour))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	n, err := Join(ctx, o)
+	n, err := join.Join(ctx, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,17 +134,17 @@ func (s *server) join(t *testing.T, node string) *joined {
 }
 
 // open is a node as its process starts it.
-func open(t *testing.T, n *NodeConfig, dir string) *joined {
+func open(t *testing.T, n *config.NodeConfig, dir string) *joined {
 	t.Helper()
-	creds, err := joinedCredentials(Paths{dir})
+	creds, err := admin.JoinedCredentials(config.Paths{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := n.client(creds)
+	client, err := node.Client(n, creds)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &joined{NodeConfig: n, paths: Paths{dir}, creds: creds, client: client}
+	return &joined{NodeConfig: n, paths: config.Paths{Dir: dir}, creds: creds, client: client}
 }
 
 // register makes the Node as its kubelet does.
@@ -165,7 +173,7 @@ func eventually(t *testing.T, what string, try func() error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := poll(ctx, 20*time.Millisecond, func(context.Context) error { return try() }); err != nil {
+	if err := serving.Poll(ctx, 20*time.Millisecond, func(context.Context) error { return try() }); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }

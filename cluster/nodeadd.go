@@ -11,6 +11,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
 	"github.com/skiff-k8s/skiff/cluster/process"
 )
 
@@ -18,7 +21,7 @@ import (
 type AddNodeOptions struct {
 	Dir string
 	// Node; an empty name is chosen.
-	Node NodeSpec
+	Node config.NodeSpec
 	// Executable is the skiff binary that the node's process runs.
 	Executable string
 	Progress   io.Writer
@@ -29,7 +32,7 @@ type AddNodeOptions struct {
 // AddNode gives a cluster that is up a further node on this host and returns its name once it is
 // Ready. A node that does not become so stays: the next try, or skiff up, goes on with it.
 func AddNode(ctx context.Context, o AddNodeOptions) (string, error) {
-	p := Paths{o.Dir}
+	p := config.Paths{Dir: o.Dir}
 	c, release, err := changeNodes(p)
 	if err != nil {
 		return "", err
@@ -40,18 +43,18 @@ func AddNode(ctx context.Context, o AddNodeOptions) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	taken, err := hostClaims(o.Dir)
+	taken, err := hostnet.HostClaims(o.Dir)
 	if err != nil {
 		return "", err
 	}
 	if o.Node.Name == "" {
-		o.Node.Name = c.freeNodeName()
+		o.Node.Name = freeNodeName(c)
 	}
 	c.Nodes = append(c.Nodes, o.Node)
-	if err := c.settleNodes(p, 0, taken); err != nil {
+	if err := settleNodes(c, p, 0, taken); err != nil {
 		return "", err
 	}
-	client, err := adminClient(p)
+	client, err := admin.Client(p)
 	if err != nil {
 		return "", err
 	}
@@ -62,13 +65,13 @@ func AddNode(ctx context.Context, o AddNodeOptions) (string, error) {
 		return "", fmt.Errorf("look for node %s: %w", o.Node.Name, err)
 	}
 	r := &Running{Config: c, Paths: p, steps: newSteps(o.Progress), opts: UpOptions{Executable: o.Executable, Progress: o.Progress}}
-	if err := c.save(o.Dir); err != nil {
+	if err := c.Save(o.Dir); err != nil {
 		return "", err
 	}
-	if err := c.writeShares(p); err != nil {
+	if err := writeShares(c, p); err != nil {
 		return "", err
 	}
-	agent := r.agent(*c.spec(o.Node.Name))
+	agent := r.agent(*c.Spec(o.Node.Name))
 	child, err := r.ensure(agent)
 	if err != nil {
 		return "", err
@@ -99,30 +102,30 @@ type NodeStatus struct {
 
 // Nodes are those of a cluster, whether it runs or not.
 func Nodes(ctx context.Context, dir string) ([]NodeStatus, error) {
-	c, err := Load(dir)
+	c, err := config.Load(dir)
 	if err != nil {
 		return nil, fmt.Errorf("no cluster in %s; start one with skiff up, or name one with --name or --data-dir", dir)
 	}
-	p := Paths{dir}
-	first := NodeStatus{Name: c.NodeName, Addresses: addressStrings(c.node().NodeIPs), Place: "host", Ready: "-"}
-	if first.PID, err = process.Running(p.Lock(Node)); err != nil {
+	p := config.Paths{Dir: dir}
+	first := NodeStatus{Name: c.NodeName, Addresses: config.AddressStrings(c.Node().NodeIPs), Place: "host", Ready: "-"}
+	if first.PID, err = process.Running(p.Lock(config.Node)); err != nil {
 		return nil, err
 	}
 	out := []NodeStatus{first}
 	for _, s := range c.Nodes {
-		st := NodeStatus{Name: s.Name, Addresses: addressStrings(s.Addresses), Place: "namespace", Ready: "-"}
+		st := NodeStatus{Name: s.Name, Addresses: config.AddressStrings(s.Addresses), Place: "namespace", Ready: "-"}
 		if s.Leaving {
 			st.Place = "leaving"
 		}
-		if st.PID, err = process.Running(p.NodeDir(s.Name).Lock(Node)); err != nil {
+		if st.PID, err = process.Running(p.NodeDir(s.Name).Lock(config.Node)); err != nil {
 			return nil, err
 		}
 		out = append(out, st)
 	}
-	if pid, err := process.Running(p.Lock(ControlPlane)); err != nil || pid == 0 {
+	if pid, err := process.Running(p.Lock(config.ControlPlane)); err != nil || pid == 0 {
 		return out, err
 	}
-	client, err := adminClient(p)
+	client, err := admin.Client(p)
 	if err != nil {
 		return nil, err
 	}

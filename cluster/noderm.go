@@ -16,8 +16,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/skiff-k8s/skiff/cluster/drain"
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
+	"github.com/skiff-k8s/skiff/cluster/internal/node"
 	"github.com/skiff-k8s/skiff/cluster/process"
-	"github.com/skiff-k8s/skiff/containers"
 )
 
 // RemoveNodeOptions say which further node to take away.
@@ -33,7 +36,7 @@ type RemoveNodeOptions struct {
 // RemoveNode drains a further node of a cluster that is up, and takes away the node and all that it
 // made on this host. When the drain fails or ctx ends, the node stays, cordoned.
 func RemoveNode(ctx context.Context, o RemoveNodeOptions) error {
-	p := Paths{o.Dir}
+	p := config.Paths{Dir: o.Dir}
 	c, release, err := changeNodes(p)
 	if err != nil {
 		return err
@@ -42,13 +45,13 @@ func RemoveNode(ctx context.Context, o RemoveNodeOptions) error {
 	if o.Name == c.NodeName {
 		return fmt.Errorf("node %s is the cluster's first; skiff down takes it away, with the cluster", o.Name)
 	}
-	s := c.spec(o.Name)
+	s := c.Spec(o.Name)
 	if s == nil {
 		return fmt.Errorf("the cluster has no further node %s on this host; skiff node ls shows those that it has (one that joined from another machine: kubectl drain and delete it, and skiff down there)", o.Name)
 	}
 	r := &Running{Config: c, Paths: p, steps: newSteps(o.Progress), opts: UpOptions{Progress: o.Progress}}
 	if !s.Leaving {
-		client, err := adminClient(p)
+		client, err := admin.Client(p)
 		if err != nil {
 			return err
 		}
@@ -63,7 +66,7 @@ func RemoveNode(ctx context.Context, o RemoveNodeOptions) error {
 		}
 		r.steps.done("drained")
 		s.Leaving = true
-		if err := c.save(o.Dir); err != nil {
+		if err := c.Save(o.Dir); err != nil {
 			return err
 		}
 	}
@@ -71,12 +74,12 @@ func RemoveNode(ctx context.Context, o RemoveNodeOptions) error {
 	if err := r.finishRemoval(context.WithoutCancel(ctx), o.Name); err != nil {
 		return err
 	}
-	return c.writeShares(p)
+	return writeShares(c, p)
 }
 
 // changeNodes holds the set of nodes of a cluster that is up.
-func changeNodes(p Paths) (*Config, func(), error) {
-	c, err := Load(p.Dir)
+func changeNodes(p config.Paths) (*config.Config, func(), error) {
+	c, err := config.Load(p.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, fmt.Errorf("no cluster in %s; start one with skiff up, or name one with --name or --data-dir", p.Dir)
 	}
@@ -86,7 +89,7 @@ func changeNodes(p Paths) (*Config, func(), error) {
 	if os.Geteuid() != 0 {
 		return nil, nil, errors.New("changing a cluster's nodes needs root")
 	}
-	if pid, err := process.Running(p.Lock(ControlPlane)); err != nil {
+	if pid, err := process.Running(p.Lock(config.ControlPlane)); err != nil {
 		return nil, nil, err
 	} else if pid == 0 {
 		return nil, nil, fmt.Errorf("cluster %q does not run; start it with skiff up --data-dir %s", c.Name, p.Dir)
@@ -95,7 +98,7 @@ func changeNodes(p Paths) (*Config, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if c, err = Load(p.Dir); err != nil {
+	if c, err = config.Load(p.Dir); err != nil {
 		release()
 		return nil, nil, err
 	}
@@ -104,25 +107,25 @@ func changeNodes(p Paths) (*Config, func(), error) {
 
 // finishRemoval takes away a node that has been drained, its objects and its place in the configuration.
 func (r *Running) finishRemoval(ctx context.Context, name string) error {
-	if err := r.Config.endNode(ctx, r.Paths, name); err != nil {
+	if err := endNode(ctx, r.Config, r.Paths, name); err != nil {
 		return fmt.Errorf("take node %s away: %w", name, err)
 	}
 	if err := os.RemoveAll(r.Paths.NodeDir(name).Dir); err != nil {
 		return fmt.Errorf("take node %s away: %w", name, err)
 	}
-	client, err := adminClient(r.Paths)
+	client, err := admin.Client(r.Paths)
 	if err != nil {
 		return err
 	}
 	if err := deleteNode(ctx, client, name); err != nil {
 		return err
 	}
-	r.Config.Nodes = slices.DeleteFunc(r.Config.Nodes, func(s NodeSpec) bool { return s.Name == name })
-	if err := r.Config.save(r.Paths.Dir); err != nil {
+	r.Config.Nodes = slices.DeleteFunc(r.Config.Nodes, func(s config.NodeSpec) bool { return s.Name == name })
+	if err := r.Config.Save(r.Paths.Dir); err != nil {
 		return err
 	}
 	if len(r.Config.Nodes) == 0 {
-		if err := r.Config.removeNodeLink(r.Paths); err != nil {
+		if err := hostnet.RemoveNodeLink(r.Config, r.Paths); err != nil {
 			return err
 		}
 		if err := os.Remove(r.Paths.NodeDir("").Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -154,34 +157,25 @@ func deleteNode(ctx context.Context, client kubernetes.Interface, name string) e
 
 // endNode ends a further node's process and containers, and takes away mounts, control groups, link
 // and namespace. Its data stay. Idempotent.
-func (c *Config) endNode(ctx context.Context, p Paths, name string) error {
+func endNode(ctx context.Context, c *config.Config, p config.Paths, name string) error {
 	own := p.NodeDir(name)
-	if err := process.Stop(ctx, own.Lock(Node), 20*time.Second); err != nil {
+	if err := process.Stop(ctx, own.Lock(config.Node), 20*time.Second); err != nil {
 		return err
 	}
-	n := c.furtherNode(NodeSpec{Name: name})
-	return errors.Join(purgeContainers(ctx, n, own), unmountBelow(own.Dir), c.removeNamespace(p, name), removeCgroups(n.CgroupRoot))
+	n := c.FurtherNode(config.NodeSpec{Name: name})
+	return errors.Join(node.PurgeContainers(ctx, n, own), unmountBelow(own.Dir), hostnet.RemoveNamespace(c, p, name), removeCgroups(n.CgroupRoot))
 }
 
 // endNodes ends all further nodes and takes their link away. Idempotent.
-func (c *Config) endNodes(ctx context.Context, p Paths) error {
+func endNodes(ctx context.Context, c *config.Config, p config.Paths) error {
 	if len(c.NodeSubnets) == 0 {
 		return nil
 	}
 	var errs []error
 	for _, s := range c.Nodes {
-		if err := c.endNode(ctx, p, s.Name); err != nil {
+		if err := endNode(ctx, c, p, s.Name); err != nil {
 			errs = append(errs, fmt.Errorf("node %s: %w", s.Name, err))
 		}
 	}
-	return errors.Join(append(errs, c.removeNodeLink(p))...)
+	return errors.Join(append(errs, hostnet.RemoveNodeLink(c, p))...)
 }
-
-// namespaceGone is the network of sandboxes whose node's namespace is taken away with all in it.
-type namespaceGone struct{}
-
-func (namespaceGone) Attach(context.Context, containers.Sandbox) (containers.Addresses, error) {
-	return containers.Addresses{}, errors.New("the node is being taken away")
-}
-func (namespaceGone) Detach(context.Context, containers.Sandbox) error { return nil }
-func (namespaceGone) Ready(context.Context) error                      { return errors.New("the node is being taken away") }

@@ -1,16 +1,12 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
-	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,13 +16,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
 	"github.com/skiff-k8s/skiff/cluster/pki"
 	"github.com/skiff-k8s/skiff/cluster/process"
 	"github.com/skiff-k8s/skiff/kubelet/certificates"
 )
-
-// Share is where a node reads how many nodes this host is divided among.
-func (p Paths) Share() string { return filepath.Join(p.Dir, "share") }
 
 // startNodes takes away nodes that were leaving and starts those that stay. The context that
 // it returns ends with the reason when one of their processes does.
@@ -39,7 +35,7 @@ func (r *Running) startNodes(ctx context.Context) (context.Context, context.Canc
 			}
 		}
 	}
-	if err := r.Config.writeShares(r.Paths); err != nil {
+	if err := writeShares(r.Config, r.Paths); err != nil {
 		return ctx, none, err
 	}
 	var stops []context.CancelFunc
@@ -63,7 +59,7 @@ func (r *Running) startNodes(ctx context.Context) (context.Context, context.Canc
 }
 
 // waitFurther returns once all further nodes are Ready.
-func waitFurther(ctx context.Context, c *Config, p Paths) error {
+func waitFurther(ctx context.Context, c *config.Config, p config.Paths) error {
 	var names []string
 	for _, s := range c.Nodes {
 		names = append(names, s.Name)
@@ -73,7 +69,7 @@ func waitFurther(ctx context.Context, c *Config, p Paths) error {
 
 // labelNodes gives nodes what only an administrator may give them.
 func (r *Running) labelNodes(ctx context.Context) error {
-	client, err := adminClient(r.Paths)
+	client, err := admin.Client(r.Paths)
 	if err != nil {
 		return err
 	}
@@ -82,17 +78,17 @@ func (r *Running) labelNodes(ctx context.Context) error {
 			return err
 		}
 	}
-	return labelNode(ctx, client, r.Config.NodeName, r.Config.controlPlaneLabels())
+	return labelNode(ctx, client, r.Config.NodeName, controlPlaneLabels(r.Config))
 }
 
 // agent is the process of a further node.
-func (r *Running) agent(s NodeSpec) program {
+func (r *Running) agent(s config.NodeSpec) program {
 	p := r.Paths.NodeDir(s.Name)
 	return program{
-		name: "the process of node " + s.Name, lock: p.Lock(Node), log: p.Log(Node),
-		argv:   []string{r.opts.Executable, string(Node), "--data-dir", p.Dir},
+		name: "the process of node " + s.Name, lock: p.Lock(config.Node), log: p.Log(config.Node),
+		argv:   []string{r.opts.Executable, string(config.Node), "--data-dir", p.Dir},
 		place:  process.Place{NetNS: r.Paths.NetNS(s.Name), Hostname: hostname(s.Name)},
-		before: func() error { return r.Config.equip(r.Paths, s) },
+		before: func() error { return equip(r.Config, r.Paths, s) },
 	}
 }
 
@@ -101,13 +97,13 @@ func hostname(node string) string { return strings.TrimRight(node[:min(len(node)
 
 // programs are all that belong to the cluster now; nodes may have come and gone meanwhile.
 func (r *Running) programs() ([]program, error) {
-	c, err := Load(r.Paths.Dir)
+	c, err := config.Load(r.Paths.Dir)
 	if err != nil {
 		return nil, err
 	}
 	r.Config = c
-	out := []program{r.role(ControlPlane), r.role(Node)}
-	for _, s := range c.staying() {
+	out := []program{r.role(config.ControlPlane), r.role(config.Node)}
+	for _, s := range c.Staying() {
 		if _, err := os.Stat(r.Paths.NodeDir(s.Name).Node()); err == nil { // else who adds it has not come to start it yet
 			out = append(out, r.agent(s))
 		}
@@ -116,40 +112,40 @@ func (r *Running) programs() ([]program, error) {
 }
 
 // equip makes all that a further node's process needs: namespace, link, configuration, identity. Idempotent.
-func (c *Config) equip(p Paths, s NodeSpec) error {
-	if err := c.ensureNodeLink(); err != nil {
+func equip(c *config.Config, p config.Paths, s config.NodeSpec) error {
+	if err := hostnet.EnsureNodeLink(c); err != nil {
 		return err
 	}
-	if err := c.ensureNamespace(p, s); err != nil {
+	if err := hostnet.EnsureNamespace(c, p, s); err != nil {
 		return err
 	}
 	ca, err := pki.Dir{Path: p.PKI()}.Authority("ca", "kubernetes")
 	if err != nil {
 		return err
 	}
-	own, n := p.NodeDir(s.Name), c.furtherNode(s)
+	own, n := p.NodeDir(s.Name), c.FurtherNode(s)
 	for _, dir := range []string{own.Dir, own.NodePKI(), own.Run()} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return fmt.Errorf("make data directory of node %s: %w", s.Name, err)
 		}
 	}
-	if err := writeIfChanged(own.NodeCA(), ca.Cert, 0o644); err != nil {
+	if err := config.WriteIfChanged(own.NodeCA(), ca.Cert, 0o644); err != nil {
 		return err
 	}
-	who := pki.Leaf{CommonName: nodeSubject(s.Name).CommonName, Organizations: nodeSubject(s.Name).Organization}
+	who := pki.Leaf{CommonName: admin.NodeSubject(s.Name).CommonName, Organizations: admin.NodeSubject(s.Name).Organization}
 	client, serving := who, who
 	client.Client, serving.Server, serving.DNSNames, serving.IPs = true, true, []string{s.Name}, s.Addresses
-	if err := identify(own.clientStore(), ca, client); err != nil {
+	if err := identify(admin.ClientStore(own), ca, client); err != nil {
 		return err
 	}
-	if err := identify(own.servingStore(), ca, serving); err != nil {
+	if err := identify(admin.ServingStore(own), ca, serving); err != nil {
 		return err
 	}
 	text, err := json.MarshalIndent(n, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode configuration of node %s: %w", s.Name, err)
 	}
-	return writeIfChanged(own.Node(), append(text, '\n'), 0o600)
+	return config.WriteIfChanged(own.Node(), append(text, '\n'), 0o600)
 }
 
 // identify gives a further node a certificate unless it has a good one. Its cluster's CA is at
@@ -172,53 +168,29 @@ func identify(store certificates.Current, ca *pki.Authority, want pki.Leaf) erro
 // nodeCertificateLife is that of certificates which the cluster signs; nodes renew them while they run.
 const nodeCertificateLife = 365 * 24 * time.Hour
 
-func writeIfChanged(path string, text []byte, mode fs.FileMode) error {
-	if have, err := os.ReadFile(path); err == nil && bytes.Equal(have, text) {
-		return nil
-	}
-	return writeDurably(path, text, mode)
-}
-
 // writeShares tells the nodes how many they are: each has an equal share of this host, so that all
 // together can allocate no more than there is.
-func (c *Config) writeShares(p Paths) error {
-	dirs := []Paths{p}
-	for _, s := range c.staying() {
+func writeShares(c *config.Config, p config.Paths) error {
+	dirs := []config.Paths{p}
+	for _, s := range c.Staying() {
 		dirs = append(dirs, p.NodeDir(s.Name))
 	}
 	for _, d := range dirs {
 		if err := os.MkdirAll(d.Dir, 0o755); err != nil {
 			return fmt.Errorf("divide this host among nodes: %w", err)
 		}
-		if err := writeIfChanged(d.Share(), []byte(strconv.Itoa(len(dirs))+"\n"), 0o644); err != nil {
+		if err := config.WriteIfChanged(d.Share(), []byte(strconv.Itoa(len(dirs))+"\n"), 0o644); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// machineShare reads how many nodes this host is divided among; nobody said means the node is
-// alone. What cannot be read is told: the node then offers more than its part.
-func machineShare(p Paths, log *slog.Logger) int64 {
-	text, err := os.ReadFile(p.Share())
-	if errors.Is(err, fs.ErrNotExist) {
-		return 1
-	}
-	n := int64(0)
-	if err == nil {
-		n, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	}
-	if err != nil {
-		log.Error("read how many nodes share this host", "err", err)
-	}
-	return max(n, 1)
-}
-
 // labelNode gives a node those labels that a kubelet may not give itself (NodeRestriction).
 func labelNode(ctx context.Context, client kubernetes.Interface, name string, labels map[string]string) error {
 	given := map[string]string{}
 	for k, v := range labels {
-		if !ownLabel(k) {
+		if !config.OwnLabel(k) {
 			given[k] = v
 		}
 	}
@@ -233,50 +205,4 @@ func labelNode(ctx context.Context, client kubernetes.Interface, name string, la
 		return fmt.Errorf("label node %s: %w", name, err)
 	}
 	return nil
-}
-
-// ownDomains are those of Kubernetes' own labels that a kubelet may give its node.
-var ownDomains = []string{"topology.kubernetes.io", "node.kubernetes.io", "kubelet.kubernetes.io"}
-
-// ownLabel tells whether a kubelet may give its node a label.
-func ownLabel(key string) bool {
-	domain, _, qualified := strings.Cut(key, "/")
-	if !qualified || slices.Contains(ownDomains, domain) {
-		return true
-	}
-	return domain != "kubernetes.io" && domain != "k8s.io" && !strings.HasSuffix(domain, ".kubernetes.io") && !strings.HasSuffix(domain, ".k8s.io")
-}
-
-// ownLabels are those that the node registers with.
-func ownLabels(labels map[string]string) map[string]string {
-	out := map[string]string{}
-	for k, v := range labels {
-		if ownLabel(k) {
-			out[k] = v
-		}
-	}
-	return out
-}
-
-// resolvers are the files that may name the host's DNS servers, the usual one first. A namespace
-// cannot reach one on the host's loopback; what that one asks is in the second.
-var resolvers = []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"}
-
-// resolvConf chooses the file that names DNS servers which a node can reach.
-func (n *NodeConfig) resolvConf() string {
-	if n.PartOf == "" {
-		return resolvers[0]
-	}
-	for _, path := range resolvers {
-		servers, err := upstreamResolvers(path)
-		if err == nil && slices.ContainsFunc(servers, reachable) {
-			return path
-		}
-	}
-	return resolvers[0]
-}
-
-func reachable(server string) bool {
-	host, _, err := net.SplitHostPort(server)
-	return err == nil && !net.ParseIP(host).IsLoopback()
 }

@@ -22,6 +22,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/node"
 	"github.com/skiff-k8s/skiff/component"
 )
 
@@ -32,8 +35,8 @@ func TestCertificatesAreRenewed(t *testing.T) {
 	j := s.join(t, "one")
 	j.register(t)
 	clk := clocktesting.NewFakeClock(time.Now())
-	j.creds.clock = clk
-	members, err := j.creds.renewal(j.NodeConfig, j.client, slog.New(slog.DiscardHandler))
+	j.creds.Clock = clk
+	members, err := j.creds.Renewal(j.NodeConfig, j.client, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,8 +98,8 @@ func TestCertificatesAreRenewed(t *testing.T) {
 	// Who reads the files goes by the real clock.
 	saved := time.Now()
 	eventually(t, "the client's certificate is renewed", func() error {
-		if time.Since(saved) > filesRead {
-			clk.Step(filesRead)
+		if time.Since(saved) > admin.FilesRead {
+			clk.Step(admin.FilesRead)
 		}
 		who, err := j.credential(t)
 		if err == nil && who == whoBefore {
@@ -158,11 +161,11 @@ func TestKubeletAloneRenews(t *testing.T) {
 	if err := clientcmd.WriteToFile(*boot, with); err != nil {
 		t.Fatal(err)
 	}
-	if err := BootstrapKubeconfig(t.Context(), with, path, certs, "alone", slog.New(slog.DiscardHandler)); err != nil {
+	if err := node.BootstrapKubeconfig(t.Context(), with, path, certs, "alone", slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	// What it got is used, not requested again.
-	if err := BootstrapKubeconfig(t.Context(), "/nonexistent", path, certs, "alone", slog.New(slog.DiscardHandler)); err != nil {
+	if err := node.BootstrapKubeconfig(t.Context(), "/nonexistent", path, certs, "alone", slog.New(slog.DiscardHandler)); err != nil {
 		t.Errorf("the second time: %v", err)
 	}
 	for name, conf := range map[string]func() *rest.Config{
@@ -182,7 +185,7 @@ func TestKubeletAloneRenews(t *testing.T) {
 			return &rest.Config{Host: s.PublicServer(), TLSClientConfig: rest.TLSClientConfig{CAFile: s.paths.PKI() + "/ca.crt", CertData: pair, KeyData: pair}}
 		},
 	} {
-		var k KubeletConfig
+		var k node.KubeletConfig
 		k.NodeName, k.NodeIPs = "alone", []string{"127.0.0.1"}
 		c := conf()
 		if err := k.Renew(certs, c, true, true); err != nil {
@@ -192,18 +195,18 @@ func TestKubeletAloneRenews(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		j := joined{NodeConfig: &NodeConfig{NodeName: "alone"}, client: client}
+		j := joined{NodeConfig: &config.NodeConfig{NodeName: "alone"}, client: client}
 		if _, err := j.credential(t); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if members, err := k.renewed.renewal(j.NodeConfig, client, slog.New(slog.DiscardHandler)); err != nil || len(members) != 2 {
+		if members, err := k.Renewed.Renewal(j.NodeConfig, client, slog.New(slog.DiscardHandler)); err != nil || len(members) != 2 {
 			t.Errorf("%s: %d certificates are renewed, %v", name, len(members), err)
 		}
-		if _, err := k.renewed.GetCertificate(nil); err == nil || !strings.Contains(err.Error(), "not signed") {
+		if _, err := k.Renewed.GetCertificate(nil); err == nil || !strings.Contains(err.Error(), "not signed") {
 			t.Errorf("%s: it serves before anyone has signed: %v", name, err)
 		}
 	}
-	var k KubeletConfig
+	var k node.KubeletConfig
 	if err := k.Renew(filepath.Join(dir, "none"), &rest.Config{Host: "x", BearerToken: "t"}, true, false); err == nil || !strings.Contains(err.Error(), "rotateCertificates") {
 		t.Errorf("nothing to renew: %v", err)
 	}

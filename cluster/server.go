@@ -14,6 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
+	"github.com/skiff-k8s/skiff/cluster/internal/join"
 	"github.com/skiff-k8s/skiff/cluster/process"
 )
 
@@ -36,8 +40,8 @@ type Reach struct {
 // minSigning is the shortest life of certificates that nodes can live with.
 const minSigning = 10 * time.Minute
 
-// take makes it the cluster's.
-func (c *Config) take(r Reach, p Paths) error {
+// takeReach makes it the cluster's.
+func takeReach(c *config.Config, r Reach, p config.Paths) error {
 	before := *c
 	if r.NodeName != "" && r.NodeName != c.NodeName {
 		if errs := validation.IsDNS1123Subdomain(r.NodeName); len(errs) > 0 {
@@ -49,11 +53,11 @@ func (c *Config) take(r Reach, p Paths) error {
 		c.NodeName = r.NodeName
 	}
 	if len(r.NodeIPs) > 0 {
-		n := c.node()
-		if err := n.followAddresses(r.NodeIPs); err != nil {
+		n := c.Node()
+		if err := join.FollowAddresses(n, r.NodeIPs); err != nil {
 			return err
 		}
-		if err := c.setNodeIPs(n.NodeIPs); err != nil {
+		if err := hostnet.SetNodeIPs(c, n.NodeIPs); err != nil {
 			return err
 		}
 	}
@@ -61,7 +65,7 @@ func (c *Config) take(r Reach, p Paths) error {
 		c.AdvertiseAddress = r.Advertise
 	}
 	if r.Endpoint != "" {
-		endpoint, err := parseEndpoint(r.Endpoint, c.APIPort)
+		endpoint, err := config.ParseEndpoint(r.Endpoint, c.APIPort)
 		if err != nil {
 			return err
 		}
@@ -84,33 +88,33 @@ func (c *Config) take(r Reach, p Paths) error {
 		}
 		c.SigningDuration.Duration = r.SigningDuration
 	}
-	if before.SigningDuration == c.SigningDuration && before.NodeName == c.NodeName && slices.Equal(before.node().NodeIPs, c.node().NodeIPs) && before.AdvertiseAddress == c.AdvertiseAddress && before.ControlPlaneEndpoint == c.ControlPlaneEndpoint && slices.Equal(before.TLSSANs, c.TLSSANs) {
+	if before.SigningDuration == c.SigningDuration && before.NodeName == c.NodeName && slices.Equal(before.Node().NodeIPs, c.Node().NodeIPs) && before.AdvertiseAddress == c.AdvertiseAddress && before.ControlPlaneEndpoint == c.ControlPlaneEndpoint && slices.Equal(before.TLSSANs, c.TLSSANs) {
 		return nil
 	}
-	return c.save(p.Dir)
+	return c.Save(p.Dir)
 }
 
 // Token makes a bootstrap token of the cluster that is up.
-func (r *Running) Token(ctx context.Context, ttl time.Duration, description string) (Token, error) {
-	cfg, err := AdminConfig(r.Paths)
+func (r *Running) Token(ctx context.Context, ttl time.Duration, description string) (admin.Token, error) {
+	cfg, err := admin.ClientConfig(r.Paths)
 	if err != nil {
-		return Token{}, err
+		return admin.Token{}, err
 	}
 	client, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
-		return Token{}, fmt.Errorf("make client: %w", err)
+		return admin.Token{}, fmt.Errorf("make client: %w", err)
 	}
-	return CreateToken(ctx, client, r.Paths, ttl, description)
+	return admin.CreateToken(ctx, client, r.Paths, ttl, description)
 }
 
 // Halt ends the processes of a cluster or node, those of further nodes on this host included; containers go on.
 func Halt(ctx context.Context, dir string) error {
-	p := Paths{dir}
+	p := config.Paths{Dir: dir}
 	var errs []error
-	if c, err := Load(dir); err == nil { // else a node that joined
+	if c, err := config.Load(dir); err == nil { // else a node that joined
 		for _, s := range c.Nodes {
-			errs = append(errs, process.Stop(ctx, p.NodeDir(s.Name).Lock(Node), 20*time.Second))
+			errs = append(errs, process.Stop(ctx, p.NodeDir(s.Name).Lock(config.Node), 20*time.Second))
 		}
 	}
-	return errors.Join(append(errs, process.Stop(ctx, p.Lock(Node), 20*time.Second), process.Stop(ctx, p.Lock(ControlPlane), 20*time.Second))...)
+	return errors.Join(append(errs, process.Stop(ctx, p.Lock(config.Node), 20*time.Second), process.Stop(ctx, p.Lock(config.ControlPlane), 20*time.Second))...)
 }

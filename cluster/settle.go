@@ -9,38 +9,34 @@ import (
 	"strings"
 
 	"github.com/skiff-k8s/skiff/cluster/check"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
 	"github.com/skiff-k8s/skiff/host/netlink"
 )
 
-// Wanted is what the user chose for a new cluster; what is empty is chosen free of conflicts.
-type Wanted struct {
-	APIPort, KubeletPort   uint16
-	PodCIDRs, ServiceCIDRs []netip.Prefix
-}
-
 // settle gives a new cluster ranges and ports that nobody on this host has; of one that is
 // there it finds out whether another that runs is in its way. It returns what others have.
-func (c *Config) settle(o UpOptions, fresh, running bool) ([]claim, error) {
+func settle(c *config.Config, o UpOptions, fresh, running bool) ([]hostnet.Claim, error) {
 	if !fresh {
-		if err := c.refuseOther(o.Wanted); err != nil {
+		if err := refuseOther(c, o.Wanted); err != nil {
 			return nil, err
 		}
 		if !running {
-			if err := c.inTheWay(o.Dir); err != nil {
+			if err := inTheWay(c, o.Dir); err != nil {
 				return nil, err
 			}
 		}
-		return hostClaims(o.Dir)
+		return hostnet.HostClaims(o.Dir)
 	}
-	taken, err := hostClaims(o.Dir)
+	taken, err := hostnet.HostClaims(o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	return taken, c.choose(o.Wanted, o.Reach.NodeIPs, taken)
+	return taken, choose(c, o.Wanted, o.Reach.NodeIPs, taken)
 }
 
 // refuseOther says that what a cluster was made with stays.
-func (c *Config) refuseOther(w Wanted) error {
+func refuseOther(c *config.Config, w config.Wanted) error {
 	for _, x := range []struct {
 		flag       string
 		set        bool
@@ -48,8 +44,8 @@ func (c *Config) refuseOther(w Wanted) error {
 	}{
 		{"--api-port", w.APIPort != 0, fmt.Sprint(c.APIPort), fmt.Sprint(w.APIPort)},
 		{"--kubelet-port", w.KubeletPort != 0, fmt.Sprint(c.KubeletPort), fmt.Sprint(w.KubeletPort)},
-		{"--pod-cidr", len(w.PodCIDRs) > 0, cidrList(c.PodCIDRs), cidrList(w.PodCIDRs)},
-		{"--service-cidr", len(w.ServiceCIDRs) > 0, cidrList(c.ServiceCIDRs), cidrList(w.ServiceCIDRs)},
+		{"--pod-cidr", len(w.PodCIDRs) > 0, config.CIDRList(c.PodCIDRs), config.CIDRList(w.PodCIDRs)},
+		{"--service-cidr", len(w.ServiceCIDRs) > 0, config.CIDRList(c.ServiceCIDRs), config.CIDRList(w.ServiceCIDRs)},
 	} {
 		if x.set && x.have != x.want {
 			return fmt.Errorf("%s=%s: cluster %q was made with %s, which stays; leave it out, or make another cluster with --name", x.flag, x.want, c.Name, x.have)
@@ -59,8 +55,8 @@ func (c *Config) refuseOther(w Wanted) error {
 }
 
 // choose decides ranges and ports of a new cluster.
-func (c *Config) choose(w Wanted, nodeIPs []netip.Addr, taken []claim) error {
-	taken, err := c.chooseRanges(w, nodeIPs, taken)
+func choose(c *config.Config, w config.Wanted, nodeIPs []netip.Addr, taken []hostnet.Claim) error {
+	taken, err := hostnet.ChooseRanges(c, w, nodeIPs, taken)
 	if err != nil {
 		return err
 	}
@@ -71,37 +67,37 @@ func (c *Config) choose(w Wanted, nodeIPs []netip.Addr, taken []claim) error {
 		step    int
 		out     *uint16
 	}{
-		{"--api-port", c.lacks(APIServer), w.APIPort, 1, &c.APIPort},
-		{"--kubelet-port", c.lacks(Kubelet), w.KubeletPort, 10, &c.KubeletPort},
+		{"--api-port", c.Lacks(config.APIServer), w.APIPort, 1, &c.APIPort},
+		{"--kubelet-port", c.Lacks(config.Kubelet), w.KubeletPort, 10, &c.KubeletPort},
 	} {
 		if x.want == 0 {
 			if x.lacking {
 				continue // others listen there, on purpose
 			}
 			var err error
-			if *x.out, err = freePort(*x.out, x.step, taken); err != nil {
+			if *x.out, err = hostnet.FreePort(*x.out, x.step, taken); err != nil {
 				return err
 			}
-		} else if t, clash := listening(x.want, taken); clash {
+		} else if t, clash := hostnet.Listening(x.want, taken); clash {
 			return fmt.Errorf("%s=%d is a port of %s; choose another, or leave it out", x.flag, x.want, t.Who)
 		} else if err := check.PortFree(x.want); err != nil && !x.lacking {
 			return fmt.Errorf("%s=%d: port %d: %w (stop what listens there: ss -ltnp 'sport = :%d'), choose another, or leave it out", x.flag, x.want, x.want, err, x.want)
 		} else {
 			*x.out = x.want
 		}
-		taken = append(taken, claim{Port: *x.out, Who: "this cluster"})
+		taken = append(taken, hostnet.Claim{Port: *x.out, Who: "this cluster"})
 	}
-	return c.chooseBridge()
+	return chooseBridge(c)
 }
 
 // chooseBridge: names of links begin with four digits of the id, which two clusters may share.
-func (c *Config) chooseBridge() error {
+func chooseBridge(c *config.Config) error {
 	for range 10 {
 		has, err := netlink.HasLink(c.Bridge)
 		if err != nil || !has {
 			return err
 		}
-		if c.ID, err = randomID(); err != nil {
+		if c.ID, err = config.RandomID(); err != nil {
 			return err
 		}
 		c.Bridge = "sk" + c.ID[:4]
@@ -111,18 +107,18 @@ func (c *Config) chooseBridge() error {
 
 // inTheWay finds another cluster that runs with ranges of this one: both were made where the
 // other could not be seen.
-func (c *Config) inTheWay(dir string) error {
-	own := c.claims()
-	for _, o := range otherClusters(dir) {
-		if running, err := anyRunning(Paths{o.dir}); err != nil || !running {
+func inTheWay(c *config.Config, dir string) error {
+	own := hostnet.Claims(c)
+	for _, o := range hostnet.OtherClusters(dir) {
+		if running, err := anyRunning(config.Paths{Dir: o.Dir}); err != nil || !running {
 			continue // nobody's lock can be looked at: nobody runs
 		}
 		for _, mine := range own {
 			if !mine.CIDR.IsValid() {
 				continue // ports are looked at where they are listened on
 			}
-			if t, clash := overlapping(mine.CIDR, o.claims()); clash {
-				return fmt.Errorf("range %s of cluster %q overlaps %s of cluster %q, which runs; end that one first: skiff down --data-dir %s", mine.CIDR, c.Name, t.CIDR, o.Name, o.dir)
+			if t, clash := hostnet.Overlapping(mine.CIDR, hostnet.Claims(o.Config)); clash {
+				return fmt.Errorf("range %s of cluster %q overlaps %s of cluster %q, which runs; end that one first: skiff down --data-dir %s", mine.CIDR, c.Name, t.CIDR, o.Name, o.Dir)
 			}
 		}
 	}
@@ -130,27 +126,27 @@ func (c *Config) inTheWay(dir string) error {
 }
 
 // settleNodes decides how many further nodes there are and where.
-func (c *Config) settleNodes(p Paths, n int, taken []claim) error {
+func settleNodes(c *config.Config, p config.Paths, n int, taken []hostnet.Claim) error {
 	if n < 0 {
 		return fmt.Errorf("--nodes %d: must be 1 or more", n)
 	}
 	if n > 0 {
-		if err := c.growNodes(n); err != nil {
+		if err := growNodes(c, n); err != nil {
 			return err
 		}
 	}
-	return c.placeNodes(p, append(c.claims(), taken...))
+	return placeNodes(c, p, append(hostnet.Claims(c), taken...))
 }
 
 // noteElsewhere lets other clusters find one that is not below the default directory.
-func noteElsewhere(c *Config, dir string) error {
-	if filepath.Dir(dir) == filepath.Dir(DefaultDir("x")) {
+func noteElsewhere(c *config.Config, dir string) error {
+	if filepath.Dir(dir) == filepath.Dir(config.DefaultDir("x")) {
 		return nil
 	}
-	if err := os.MkdirAll(clustersElsewhere, 0o755); err != nil {
+	if err := os.MkdirAll(hostnet.ClustersElsewhere, 0o755); err != nil {
 		return fmt.Errorf("note where the cluster is: %w", err)
 	}
-	link := filepath.Join(clustersElsewhere, c.ID+noteSuffix())
+	link := filepath.Join(hostnet.ClustersElsewhere, c.ID+hostnet.NoteSuffix())
 	if to, err := os.Readlink(link); err == nil && to == dir {
 		return nil
 	}
@@ -165,7 +161,7 @@ func noteElsewhere(c *Config, dir string) error {
 
 // forgetElsewhere takes the note away, and those of clusters that are gone.
 func forgetElsewhere(id string) error {
-	entries, err := os.ReadDir(clustersElsewhere)
+	entries, err := os.ReadDir(hostnet.ClustersElsewhere)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -174,14 +170,14 @@ func forgetElsewhere(id string) error {
 	}
 	var errs []error
 	for _, e := range entries {
-		link := filepath.Join(clustersElsewhere, e.Name())
+		link := filepath.Join(hostnet.ClustersElsewhere, e.Name())
 		if _, err := os.Stat(filepath.Join(link, "cluster.json")); strings.HasPrefix(e.Name(), id) || errors.Is(err, os.ErrNotExist) {
 			if err := os.Remove(link); err != nil && !errors.Is(err, os.ErrNotExist) {
 				errs = append(errs, fmt.Errorf("forget where the cluster is: %w", err))
 			}
 		}
 	}
-	for dir := clustersElsewhere; strings.HasPrefix(dir, "/var/lib/skiff"); dir = filepath.Dir(dir) {
+	for dir := hostnet.ClustersElsewhere; strings.HasPrefix(dir, "/var/lib/skiff"); dir = filepath.Dir(dir) {
 		if os.Remove(dir) != nil { // not empty: others have notes or data there
 			break
 		}

@@ -12,6 +12,11 @@ import (
 
 	"github.com/skiff-k8s/skiff/cluster/check"
 	"github.com/skiff-k8s/skiff/cluster/clusterfile"
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/controlplane"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
+	"github.com/skiff-k8s/skiff/cluster/internal/join"
 	"github.com/skiff-k8s/skiff/cluster/process"
 )
 
@@ -23,26 +28,26 @@ type UpOptions struct {
 	// PlainHTTPRegistries replace those of cluster.json where given.
 	PlainHTTPRegistries []string
 	// Registries replaces how registries are reached where given.
-	Registries *Registries
+	Registries *config.Registries
 	// RuntimeEndpoint replaces the CRI socket of another runtime where given, unix:///…;
 	// "built-in": none again.
 	RuntimeEndpoint string
 	// PodNetwork changes how pods are connected where given.
-	PodNetwork PodNetworkChange
+	PodNetwork config.PodNetworkChange
 	// Without replaces the components that others run where given.
 	Without []string
 	// LoadBalancerPools replace those that Services get addresses of where given; "none": none any more.
 	LoadBalancerPools []string
 	// Audit replaces what cluster.json says where given.
-	Audit AuditConfig
+	Audit config.AuditConfig
 	// Etcd is the etcd to make a new cluster on; nil: one of its own.
-	Etcd *ExternalEtcd
+	Etcd *config.ExternalEtcd
 	// Reach says how other machines reach the cluster.
 	Reach Reach
 	// Join makes it a further control plane of another machine's cluster.
-	Join ControlPlaneJoin
+	Join join.ControlPlaneJoin
 	// Wanted is what a new cluster must have.
-	Wanted Wanted
+	Wanted config.Wanted
 	// Nodes is how many nodes the cluster has on this host, the first one included; 0: as many as it has.
 	Nodes int
 	// File is what the cluster is to be like; nil: as it is.
@@ -55,8 +60,8 @@ type UpOptions struct {
 
 // Running is a cluster that is up.
 type Running struct {
-	Config *Config
-	Paths  Paths
+	Config *config.Config
+	Paths  config.Paths
 	opts   UpOptions
 	steps  *steps
 }
@@ -64,7 +69,7 @@ type Running struct {
 // Up starts what does not run of a cluster and returns once its node is Ready and its DNS
 // answers, or with the reason why not. Processes that it started go on after an error.
 func Up(ctx context.Context, o UpOptions) (*Running, error) {
-	if err := Validate(o.Name, o.Dir); err != nil {
+	if err := config.Validate(o.Name, o.Dir); err != nil {
 		return nil, err
 	}
 	if o.Timeout == 0 {
@@ -72,9 +77,9 @@ func Up(ctx context.Context, o UpOptions) (*Running, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	p := Paths{o.Dir}
+	p := config.Paths{Dir: o.Dir}
 	s := newSteps(o.Progress)
-	if err := removedMember(p); err != nil {
+	if err := admin.RemovedMember(p); err != nil {
 		return nil, err
 	}
 	if err := o.joinControlPlane(ctx, s); err != nil {
@@ -89,7 +94,7 @@ func Up(ctx context.Context, o UpOptions) (*Running, error) {
 	if err := r.endOutdated(ctx); err != nil {
 		return nil, err
 	}
-	for _, role := range []Role{ControlPlane, Node} {
+	for _, role := range []config.Role{config.ControlPlane, config.Node} {
 		child, err := r.ensure(r.role(role))
 		if err != nil {
 			return nil, err
@@ -124,7 +129,7 @@ func Up(ctx context.Context, o UpOptions) (*Running, error) {
 }
 
 // await waits for a step, or tells which process ended that it needs.
-func (r *Running) await(ctx context.Context, step string, wait func(context.Context, *Config, Paths) error) error {
+func (r *Running) await(ctx context.Context, step string, wait func(context.Context, *config.Config, config.Paths) error) error {
 	if err := wait(ctx, r.Config, r.Paths); err != nil {
 		if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.DeadlineExceeded) {
 			err = cause
@@ -136,15 +141,15 @@ func (r *Running) await(ctx context.Context, step string, wait func(context.Cont
 }
 
 // prepare checks the host and holds the cluster's configuration, which it makes with what it needs.
-func prepare(p Paths, o UpOptions, s *steps) (*Config, func(), error) {
-	if err := checkWithout(o.Without); err != nil {
+func prepare(p config.Paths, o UpOptions, s *steps) (*config.Config, func(), error) {
+	if err := config.CheckWithout(o.Without); err != nil {
 		return nil, nil, err
 	}
 	running, err := anyRunning(p)
 	if err != nil {
 		return nil, nil, err
 	}
-	c, fresh, err := loadOrNew(o.Name, o.Dir)
+	c, fresh, err := config.LoadOrNew(o.Name, o.Dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -152,15 +157,15 @@ func prepare(p Paths, o UpOptions, s *steps) (*Config, func(), error) {
 		c.Without = o.Without
 	}
 	fileOptions(&o, fresh)
-	taken, err := c.settle(o, fresh, running)
+	taken, err := settle(c, o, fresh, running)
 	if err != nil {
 		return nil, nil, inFile(o.File, err)
 	}
-	if err := c.checkFile(o.File, fresh, running); err != nil {
+	if err := checkFile(c, o.File, fresh, running); err != nil {
 		return nil, nil, err
 	}
 	if !running {
-		if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: c.ports()})); err != nil {
+		if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: c.ListenPorts()})); err != nil {
 			return nil, nil, err
 		}
 		s.done("host checked")
@@ -169,7 +174,7 @@ func prepare(p Paths, o UpOptions, s *steps) (*Config, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := c.update(p, o, running, taken); err != nil {
+	if err := update(c, p, o, running, taken); err != nil {
 		release()
 		return nil, nil, inFile(o.File, err)
 	}
@@ -178,33 +183,33 @@ func prepare(p Paths, o UpOptions, s *steps) (*Config, func(), error) {
 }
 
 // update brings configuration, credentials and directories to what is asked for.
-func (c *Config) update(p Paths, o UpOptions, running bool, taken []claim) error {
-	now, err := Load(o.Dir)
+func update(c *config.Config, p config.Paths, o UpOptions, running bool, taken []hostnet.Claim) error {
+	now, err := config.Load(o.Dir)
 	fresh := errors.Is(err, fs.ErrNotExist)
 	if err == nil {
 		c.Nodes, c.NodeSubnets = now.Nodes, now.NodeSubnets // as whoever held the lock left them
 	}
 	if !running {
 		if len(o.Reach.NodeIPs) == 0 { // else they are those that are given
-			if err := c.followAddress(o.Dir); err != nil {
+			if err := c.FollowAddress(o.Dir); err != nil {
 				return err
 			}
 		}
-		if err := c.take(o.Reach, p); err != nil {
+		if err := takeReach(c, o.Reach, p); err != nil {
 			return err
 		}
 	}
-	if err := c.takeFile(o.File, fresh); err != nil {
+	if err := takeFile(c, o.File, fresh); err != nil {
 		return err
 	}
-	if err := c.settleNodes(p, o.Nodes, taken); err != nil {
+	if err := settleNodes(c, p, o.Nodes, taken); err != nil {
 		return err
 	}
-	if err := c.takeOptions(o, p); err != nil {
+	if err := takeOptions(c, o, p); err != nil {
 		return err
 	}
 	// Saved once, with all that was asked for: what is refused leaves nothing behind.
-	if err := c.save(o.Dir); err != nil {
+	if err := c.Save(o.Dir); err != nil {
 		return err
 	}
 	if err := noteElsewhere(c, o.Dir); err != nil {
@@ -213,14 +218,14 @@ func (c *Config) update(p Paths, o UpOptions, running bool, taken []claim) error
 	if err := copyManifests(o.File, p); err != nil {
 		return err
 	}
-	if _, err := EnsureCredentials(o.Dir, c); err != nil {
+	if _, err := admin.EnsureCredentials(o.Dir, c); err != nil {
 		return err
 	}
 	return os.MkdirAll(p.Run(), 0o755)
 }
 
 // takeOptions makes settings that are given the cluster's.
-func (c *Config) takeOptions(o UpOptions, p Paths) error {
+func takeOptions(c *config.Config, o UpOptions, p config.Paths) error {
 	if len(o.PlainHTTPRegistries) > 0 {
 		c.PlainHTTPRegistries = o.PlainHTTPRegistries
 	}
@@ -228,28 +233,28 @@ func (c *Config) takeOptions(o UpOptions, p Paths) error {
 		c.Registries = o.Registries
 	}
 	if o.RuntimeEndpoint != "" {
-		if err := c.useRuntime(o.RuntimeEndpoint); err != nil {
+		if err := c.UseRuntime(o.RuntimeEndpoint); err != nil {
 			return err
 		}
 	}
-	if _, err := c.PodNetwork.change(o.PodNetwork); err != nil {
+	if _, err := c.PodNetwork.Change(o.PodNetwork); err != nil {
 		return err
 	}
-	if err := c.takePools(o.LoadBalancerPools); err != nil {
+	if err := controlplane.TakePools(c, o.LoadBalancerPools); err != nil {
 		return err
 	}
-	if o.Audit != (AuditConfig{}) {
-		if err := o.Audit.check(); err != nil {
+	if o.Audit != (config.AuditConfig{}) {
+		if err := controlplane.CheckAudit(&o.Audit); err != nil {
 			return err
 		}
 		c.Audit = o.Audit
 	}
-	_, err := c.keepIn(o.Etcd, p.Etcd())
+	_, err := controlplane.KeepIn(c, o.Etcd, p.Etcd())
 	return err
 }
 
-func anyRunning(p Paths) (bool, error) {
-	for _, role := range []Role{ControlPlane, Node} {
+func anyRunning(p config.Paths) (bool, error) {
+	for _, role := range []config.Role{config.ControlPlane, config.Node} {
 		pid, err := process.Running(p.Lock(role))
 		if err != nil || pid != 0 {
 			return pid != 0, err
@@ -269,7 +274,7 @@ type program struct {
 	before func() error
 }
 
-func (r *Running) role(role Role) program {
+func (r *Running) role(role config.Role) program {
 	return program{
 		name: "the " + string(role) + " process", lock: r.Paths.Lock(role), log: r.Paths.Log(role),
 		argv: []string{r.opts.Executable, string(role), "--data-dir", r.Paths.Dir},
@@ -358,7 +363,7 @@ func (r *Running) Supervise(ctx context.Context) error {
 			return err
 		}
 		for _, p := range programs {
-			if err := removedMember(r.Paths); err != nil {
+			if err := admin.RemovedMember(r.Paths); err != nil {
 				return err
 			}
 			if pid, err := process.Running(p.lock); err != nil {
@@ -372,4 +377,20 @@ func (r *Running) Supervise(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// endOutdated ends the processes that run with former settings; they are started again like any
+// that do not run. Pods go on.
+func (r *Running) endOutdated(ctx context.Context) error {
+	programs, err := r.outdated()
+	if err != nil {
+		return err
+	}
+	for _, p := range programs {
+		if err := process.Stop(ctx, p.lock, 20*time.Second); err != nil {
+			return fmt.Errorf("end %s to start it with new settings: %w", p.name, err)
+		}
+		r.steps.done(p.short() + " ended for new settings")
+	}
+	return nil
 }

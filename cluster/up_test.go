@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/process"
 )
 
@@ -22,18 +23,18 @@ func TestTendStartsWhatJustEnds(t *testing.T) {
 	if err := os.WriteFile(program, []byte("#!/bin/sh\necho \"started as $1\"\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	r := &Running{Paths: Paths{dir}, opts: UpOptions{Executable: program}, steps: newSteps(io.Discard)}
-	dying, err := process.Lock(r.Paths.Lock(ControlPlane))
+	r := &Running{Paths: config.Paths{Dir: dir}, opts: UpOptions{Executable: program}, steps: newSteps(io.Discard)}
+	dying, err := process.Lock(r.Paths.Lock(config.ControlPlane))
 	if err != nil {
 		t.Fatal(err)
 	}
-	child, err := r.ensure(r.role(ControlPlane))
+	child, err := r.ensure(r.role(config.ControlPlane))
 	if err != nil || child != nil {
 		t.Fatalf("%v, %v, want nothing: it seems to run", child, err)
 	}
 	limit, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	ctx, stop := r.tend(limit, r.role(ControlPlane), child)
+	ctx, stop := r.tend(limit, r.role(config.ControlPlane), child)
 	defer stop()
 	if err := dying.Close(); err != nil {
 		t.Fatal(err)
@@ -46,18 +47,18 @@ func TestTendStartsWhatJustEnds(t *testing.T) {
 
 // One that runs is left alone, and stop waits for whoever watched it.
 func TestTendLeavesWhatRuns(t *testing.T) {
-	r := &Running{Paths: Paths{t.TempDir()}, opts: UpOptions{Executable: "/bin/false"}, steps: newSteps(io.Discard)}
-	lock, err := process.Lock(r.Paths.Lock(Node))
+	r := &Running{Paths: config.Paths{Dir: t.TempDir()}, opts: UpOptions{Executable: "/bin/false"}, steps: newSteps(io.Discard)}
+	lock, err := process.Lock(r.Paths.Lock(config.Node))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	ctx, stop := r.tend(t.Context(), r.role(Node), nil)
+	ctx, stop := r.tend(t.Context(), r.role(config.Node), nil)
 	stop()
 	if cause := context.Cause(ctx); cause != context.Canceled {
 		t.Errorf("ended by %v", cause)
 	}
-	if _, err := os.Stat(r.Paths.Log(Node)); !os.IsNotExist(err) {
+	if _, err := os.Stat(r.Paths.Log(config.Node)); !os.IsNotExist(err) {
 		t.Errorf("it was started: %v", err)
 	}
 }
@@ -67,19 +68,19 @@ func TestRefusedSettingsLeaveNothing(t *testing.T) {
 	mode := "often"
 	for name, o := range map[string]UpOptions{
 		"runtime":     {RuntimeEndpoint: "containerd.sock"},
-		"pod network": {PodNetwork: PodNetworkChange{Mode: &mode}},
-		"audit":       {Audit: AuditConfig{PolicyFile: "/nowhere/policy.yaml"}},
-		"etcd":        {Etcd: &ExternalEtcd{Servers: []string{"no url"}}},
+		"pod network": {PodNetwork: config.PodNetworkChange{Mode: &mode}},
+		"audit":       {Audit: config.AuditConfig{PolicyFile: "/nowhere/policy.yaml"}},
+		"etcd":        {Etcd: &config.ExternalEtcd{Servers: []string{"no url"}}},
 		"nodes":       {Nodes: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "d")
-			c, fresh, err := loadOrNew("one", dir)
+			c, fresh, err := config.LoadOrNew("one", dir)
 			if err != nil || !fresh {
 				t.Fatal(fresh, err)
 			}
 			o.Dir = dir
-			if err := c.update(Paths{dir}, o, true, nil); err == nil {
+			if err := update(c, config.Paths{Dir: dir}, o, true, nil); err == nil {
 				t.Fatal("taken")
 			}
 			if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {

@@ -1,0 +1,2 @@
+// Package admin manages credentials, bootstrap tokens, etcd members and snapshots.
+package admin

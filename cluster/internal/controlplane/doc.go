@@ -1,0 +1,3 @@
+// Package controlplane composes the store, API server, scheduler and controllers, in one process
+// or standalone.
+package controlplane

@@ -1,0 +1,3 @@
+// Package join discovers a cluster and obtains the credentials and settings that a new machine
+// needs.
+package join

@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/skiff-k8s/skiff/cmd/internal/components"
+	"github.com/skiff-k8s/skiff/version"
+)
+
+func Main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := root().ExecuteContext(ctx); err != nil {
+		if !errors.Is(err, errSaid) {
+			fmt.Fprintln(os.Stderr, "skiff:", err)
+		}
+		os.Exit(1)
+	}
+}
+
+// errSaid is returned when the user has been told already.
+var errSaid = errors.New("said")
+
+func root() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:           "skiff",
+		Short:         "A whole Kubernetes cluster in one small binary",
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		// Suggestions would spread an error over several lines.
+		DisableSuggestions: true,
+		CompletionOptions: cobra.CompletionOptions{
+			HiddenDefaultCmd: true,
+		},
+	}
+	cmd.AddCommand(upCommand(), downCommand(), serverCommand(), agentCommand(), tokenCommand(), etcdCommand(), checkCommand(), manifestsCommand(), imageCommand(), versionCommand(),
+		controlPlaneCommand(), nodeCommand(), components.ContainersCommand(),
+		components.KubeAPIServerCommand(), components.KubeSchedulerCommand(), components.KubeControllerManagerCommand(), components.CloudControllerManagerCommand(), components.KubeletCommand(), components.KubeProxyCommand())
+	return cmd
+}
+
+func versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print skiff's version and that of the Kubernetes API it serves", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "skiff %s (commit %s)\nkubernetes %s\n", version.Skiff, version.Commit, version.Kubernetes)
+			return err
+		},
+	}
+}
