@@ -37,5 +37,5 @@ func RunAgent(ctx context.Context, o join.JoinOptions) error {
 		return fmt.Errorf("--data-dir: %w", err)
 	}
 	fmt.Fprintf(o.Progress, "node %s of the cluster at %s runs; Ctrl-C ends it (its containers go on; skiff down --data-dir %s takes them away)\n", n.NodeName, n.Server, o.Dir)
-	return node.RunNode(ctx, o.Dir)
+	return node.RunNode(ctx, o.Dir, nil)
 }

@@ -248,7 +248,7 @@ func RunKubelet(ctx context.Context, c KubeletConfig) error { return node.RunKub
 
 // RunNode runs the kubelet, the container runtime, the proxy, DNS and the pod network
 // of the node in dir until ctx ends. Containers and rules stay as they are then.
-func RunNode(ctx context.Context, dir string) error { return node.RunNode(ctx, dir) }
+func RunNode(ctx context.Context, dir string) error { return node.RunNode(ctx, dir, nil) }
 
 // RunProxy runs a proxy alone until ctx ends. Its rules stay.
 func RunProxy(ctx context.Context, c ProxyConfig) error { return node.RunProxy(ctx, c) }

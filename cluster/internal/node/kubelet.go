@@ -16,7 +16,10 @@ import (
 	"github.com/skiff-k8s/skiff/kubelet"
 )
 
-func newKubelet(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials, log *slog.Logger) (component.Component, error) {
+// KubeletArgs applies flags of skiff kubelet to the built-in kubelet.
+type KubeletArgs func(c *kubelet.Config, args map[string][]string) error
+
+func newKubelet(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials, args KubeletArgs, log *slog.Logger) (component.Component, error) {
 	client, err := Client(n, creds)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ import (
 
 // RunNode runs the kubelet, the container runtime, the proxy, DNS and the pod network
 // of the node in dir until ctx ends. Containers and rules stay as they are then.
-func RunNode(ctx context.Context, dir string) error {
+func RunNode(ctx context.Context, dir string, args KubeletArgs) error {
 	n, credentials, err := admin.NodeOf(dir)
 	if err != nil {
 		return err
@@ -42,18 +42,18 @@ func RunNode(ctx context.Context, dir string) error {
 		return err
 	}
 	log := serving.NewLogger()
-	node, err := newNode(n, p, creds, log)
+	node, err := newNode(n, p, creds, args, log)
 	if err != nil {
 		return err
 	}
-	if err := addPortMaps(node, p, log); err != nil {
+	if err := addPortMaps(node, n, p, log); err != nil {
 		return err
 	}
 	return node.Run(ctx)
 }
 
 // newNode composes a node; nothing runs before the group does, but the bridge is as the last run left it.
-func newNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials, log *slog.Logger) (*component.Group, error) {
+func newNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials, args KubeletArgs, log *slog.Logger) (*component.Group, error) {
 	client, err := Client(n, creds)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func newNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials,
 		clients = append(clients, component.Member{Name: "load balancers", Component: balancers})
 	}
 	if !n.Lacks(config.Kubelet) {
-		more, err := newPodNode(n, p, creds, client, shared, setZone, group, log)
+		more, err := newPodNode(n, p, creds, args, client, shared, setZone, group, log)
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +102,7 @@ func newNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials,
 
 // newPodNode composes what runs pods: runtime, pod network with DNS, kubelet. The runtime
 // joins group; what talks to the API server is returned.
-func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials, client kubernetes.Interface, shared informers.SharedInformerFactory, setZone func(string), group *component.Group, log *slog.Logger) ([]component.Member, error) {
+func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials, args KubeletArgs, client kubernetes.Interface, shared informers.SharedInformerFactory, setZone func(string), group *component.Group, log *slog.Logger) ([]component.Member, error) {
 	sandboxes, err := newSandboxNetwork(n, p, log.With("component", "network"))
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 	if err != nil {
 		return nil, err
 	}
-	kubelet, err := newKubelet(n, p, creds, log.With("component", "kubelet"))
+	kubelet, err := newKubelet(n, p, creds, args, log.With("component", "kubelet"))
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func newPortMaps(c *config.Config, log *slog.Logger) (component.Component, error
 
 // addPortMaps adds to the first node's process what it does for the host: a node that joined has
 // no cluster.json.
-func addPortMaps(group *component.Group, p config.Paths, log *slog.Logger) error {
+func addPortMaps(group *component.Group, n *config.NodeConfig, p config.Paths, log *slog.Logger) error {
 	c, err := config.Load(p.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
