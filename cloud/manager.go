@@ -12,15 +12,10 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
-	"sync"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
 	cloudprovider "k8s.io/cloud-provider"
@@ -72,8 +67,8 @@ type Runner interface {
 
 // Manager runs the controllers.
 type Manager struct {
-	cfg     Config
-	entries []Entry
+	cfg   Config
+	specs []controller.Spec
 }
 
 // New checks the configuration and starts nothing.
@@ -88,21 +83,18 @@ func New(cfg Config) (*Manager, error) {
 		cfg.ClusterName = "kubernetes"
 	}
 	m := &Manager{cfg: cfg}
-	table := Table()
-	for _, name := range cfg.Disabled {
-		if !slices.ContainsFunc(table, func(e Entry) bool { return e.Name == name }) {
-			return nil, fmt.Errorf("cloud: disabled controller %q does not exist", name)
-		}
+	for _, e := range Table() {
+		m.specs = append(m.specs, m.spec(e))
 	}
-	for _, e := range table {
-		if slices.Contains(cfg.Disabled, e.Name) {
-			continue
-		}
-		if why := e.skip(&cfg); why != "" {
-			cfg.Logger.Info("controller left out", "controller", e.Name, "why", why)
-			continue
-		}
-		m.entries = append(m.entries, e)
+	var err error
+	if m.specs, err = controller.Enabled(m.specs, cfg.Disabled, cfg.Logger); err != nil {
+		return nil, fmt.Errorf("cloud: %w", err)
+	}
+	if r, ok := cfg.Provider.(Runner); ok {
+		m.specs = append(m.specs, controller.Spec{
+			Name: "provider " + cfg.Provider.ProviderName(),
+			New:  func(record.EventRecorder) (controller.Controller, error) { return r, nil },
+		})
 	}
 	return m, nil
 }
@@ -110,66 +102,32 @@ func New(cfg Config) (*Manager, error) {
 // Run makes and runs the controllers, and what the provider runs, until ctx ends. It runs once. The
 // first to fail ends the others.
 func (m *Manager) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
-	defer broadcaster.Shutdown()
-	broadcaster.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: m.cfg.Kubernetes.CoreV1().Events("")})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 
 	// What a provider starts here ends with the channel; its informers are asked for before they start.
 	m.cfg.Provider.Initialize(builder{m.cfg}, ctx.Done())
 	if user, ok := m.cfg.Provider.(cloudprovider.InformerUser); ok {
 		user.SetInformers(m.cfg.Informers)
 	}
-	type running struct {
-		name string
-		run  func(context.Context) error
-	}
-	var all []running
-	for _, e := range m.entries {
-		base, err := m.base(e, broadcaster)
-		if err != nil {
-			return fmt.Errorf("making %s: %w", e.Name, err)
-		}
-		c, err := e.make(&m.cfg, base)
-		if err != nil {
-			return fmt.Errorf("making %s: %w", e.Name, err)
-		}
-		all = append(all, running{e.Name, c.Run})
-	}
-	if r, ok := m.cfg.Provider.(Runner); ok {
-		all = append(all, running{"provider " + m.cfg.Provider.ProviderName(), r.Run})
-	}
-	defer m.cfg.Informers.Shutdown()
-	defer cancel(nil)
-	m.cfg.Informers.StartWithContext(ctx)
-
-	var (
-		wg    sync.WaitGroup
-		once  sync.Once
-		first error
-	)
-	for _, r := range all {
-		wg.Go(func() {
-			err := r.run(ctx)
-			if err == nil && ctx.Err() == nil {
-				err = errors.New("it ended without being asked to")
-			}
-			if err != nil && !errors.Is(err, context.Canceled) {
-				once.Do(func() { first = fmt.Errorf("running %s: %w", r.name, err) })
-				cancel(err)
-			}
-		})
-	}
-	if len(all) == 0 {
-		<-ctx.Done()
-	}
-	wg.Wait()
-	once.Do(func() {})
-	return first
+	return controller.Manager{Specs: m.specs, Client: m.cfg.Kubernetes, Informers: m.cfg.Informers, Logger: m.cfg.Logger}.Run(ctx)
 }
 
-func (m *Manager) base(e Entry, b record.EventBroadcaster) (controller.Config, error) {
+func (m *Manager) spec(e Entry) controller.Spec {
+	return controller.Spec{
+		Name: e.Name, EventSource: e.Source,
+		Skip: func() string { return e.skip(&m.cfg) },
+		New: func(events record.EventRecorder) (controller.Controller, error) {
+			base, err := m.base(e, events)
+			if err != nil {
+				return nil, err
+			}
+			return e.make(&m.cfg, base)
+		},
+	}
+}
+
+func (m *Manager) base(e Entry, events record.EventRecorder) (controller.Config, error) {
 	clients := m.cfg.Clients
 	if m.cfg.As != nil {
 		var err error
@@ -180,7 +138,7 @@ func (m *Manager) base(e Entry, b record.EventBroadcaster) (controller.Config, e
 	return controller.Config{
 		Client:    clients.Kubernetes,
 		Informers: m.cfg.Informers,
-		Events:    b.NewRecorder(scheme.Scheme, corev1.EventSource{Component: e.Source}),
+		Events:    events,
 		Clock:     m.cfg.Clock,
 		Logger:    m.cfg.Logger,
 	}, nil

@@ -6,16 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
-	"sync"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
@@ -62,9 +57,9 @@ type Config struct {
 
 // Manager runs the controllers.
 type Manager struct {
-	cfg     Config
-	entries []Entry
-	ready   chan struct{}
+	cfg   Config
+	specs []controller.Spec
+	ready chan struct{}
 }
 
 // New checks the configuration and starts nothing.
@@ -76,23 +71,12 @@ func New(cfg Config) (*Manager, error) {
 		return nil, errors.New("controllers: Clients.Kubernetes, Informers and Logger are required")
 	}
 	m := &Manager{cfg: cfg, ready: make(chan struct{})}
-	table := Table()
-	for _, name := range cfg.Disabled {
-		if !slices.ContainsFunc(table, func(e Entry) bool { return e.Name == name }) {
-			return nil, fmt.Errorf("controllers: disabled controller %q does not exist", name)
-		}
+	for _, e := range Table() {
+		m.specs = append(m.specs, m.spec(e))
 	}
-	for _, e := range table {
-		if slices.Contains(cfg.Disabled, e.Name) {
-			continue
-		}
-		if e.skip != nil {
-			if why := e.skip(&cfg); why != "" {
-				cfg.Logger.Info("controller left out", "controller", e.Name, "why", why)
-				continue
-			}
-		}
-		m.entries = append(m.entries, e)
+	var err error
+	if m.specs, err = controller.Enabled(m.specs, cfg.Disabled, cfg.Logger); err != nil {
+		return nil, fmt.Errorf("controllers: %w", err)
 	}
 	return m, nil
 }
@@ -110,49 +94,23 @@ func (m *Manager) WaitReady(ctx context.Context) error {
 // Run makes and runs all controllers until ctx ends. It runs once: informers cannot be
 // handed back. The first controller to fail ends the others.
 func (m *Manager) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
-	defer broadcaster.Shutdown()
-	broadcaster.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: m.cfg.Kubernetes.CoreV1().Events("")})
-
-	running := make([]controller.Controller, len(m.entries))
-	for i, e := range m.entries {
-		c, err := e.make(&m.cfg, m.base(e, broadcaster))
-		if err != nil {
-			return fmt.Errorf("making %s: %w", e.Name, err)
-		}
-		running[i] = c
-	}
-	defer m.cfg.Informers.Shutdown()
-	defer cancel(nil)
-	m.cfg.Informers.StartWithContext(ctx)
-
-	var (
-		wg    sync.WaitGroup
-		once  sync.Once
-		first error
-	)
-	for i, c := range running {
-		name := m.entries[i].Name
-		wg.Go(func() {
-			err := c.Run(ctx)
-			if err == nil && ctx.Err() == nil {
-				err = errors.New("it ended without being asked to")
-			}
-			if err != nil && !errors.Is(err, context.Canceled) {
-				once.Do(func() { first = fmt.Errorf("running %s: %w", name, err) })
-				cancel(err)
-			}
-		})
-	}
-	close(m.ready)
-	wg.Wait()
-	once.Do(func() {})
-	return first
+	return controller.Manager{
+		Specs: m.specs, Client: m.cfg.Kubernetes, Informers: m.cfg.Informers, Logger: m.cfg.Logger,
+		Started: func() { close(m.ready) },
+	}.Run(ctx)
 }
 
-func (m *Manager) base(e Entry, b record.EventBroadcaster) controller.Config {
+func (m *Manager) spec(e Entry) controller.Spec {
+	s := controller.Spec{Name: e.Name, EventSource: e.Account, New: func(events record.EventRecorder) (controller.Controller, error) {
+		return e.make(&m.cfg, m.base(e, events))
+	}}
+	if e.skip != nil {
+		s.Skip = func() string { return e.skip(&m.cfg) }
+	}
+	return s
+}
+
+func (m *Manager) base(e Entry, events record.EventRecorder) controller.Config {
 	clients := m.cfg.Clients
 	if m.cfg.As != nil {
 		clients = m.cfg.As(e.Account)
@@ -162,7 +120,7 @@ func (m *Manager) base(e Entry, b record.EventBroadcaster) controller.Config {
 		Metadata:  clients.Metadata,
 		Informers: m.cfg.Informers,
 		Discovery: m.cfg.Discovery,
-		Events:    b.NewRecorder(scheme.Scheme, corev1.EventSource{Component: e.Account}),
+		Events:    events,
 		Clock:     m.cfg.Clock,
 		Logger:    m.cfg.Logger,
 	}

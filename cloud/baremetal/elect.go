@@ -15,6 +15,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // NodeAnnotation of a Service names the node that answers for its addresses.
@@ -114,10 +116,9 @@ func (p *Provider) groups() []*group {
 			}
 		}
 	}
-	for _, g := range out {
-		p.fill(g)
-	}
-	return out
+	return slices.DeleteFunc(out, func(g *group) bool {
+		return panics.Call(p.opts.Logger, ProviderName, func() error { p.fill(g); return nil }) != nil
+	})
 }
 
 // fill finds the nodes that may answer for a group. The lock is held.
@@ -264,7 +265,7 @@ func (p *Provider) mendDoubles(ctx context.Context, groups []*group) {
 			if !slices.ContainsFunc(g.services[:i], func(o *corev1.Service) bool { return clash(claimOf(o), claimOf(s)) }) {
 				continue
 			}
-			if err := p.reassign(ctx, s); err != nil && ctx.Err() == nil {
+			if err := panics.Call(p.opts.Logger, ProviderName, func() error { return p.reassign(ctx, s) }); err != nil && ctx.Err() == nil {
 				p.opts.Logger.Warn("give a service another address", "service", keyOf(s).String(), "err", err)
 			}
 		}
@@ -280,9 +281,11 @@ func (p *Provider) reassign(ctx context.Context, s *corev1.Service) error {
 	if err != nil {
 		return err
 	}
-	p.mu.Lock()
-	addrs, err := p.assign(r)
-	p.mu.Unlock()
+	addrs, err := func() ([]netip.Addr, error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.assign(r)
+	}()
 	if errors.Is(err, errNoAddress) {
 		addrs = nil // better none than another's
 	} else if err != nil {

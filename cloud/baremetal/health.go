@@ -11,6 +11,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
@@ -80,7 +82,11 @@ func (h *health) ask(ctx context.Context, urls map[string]bool) {
 		free <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-free }()
-			ok, err := h.probe(ctx, url)
+			var ok bool
+			err := panics.Call(nil, ProviderName, func() (err error) {
+				ok, err = h.probe(ctx, url)
+				return err
+			})
 			if ctx.Err() != nil {
 				return
 			}

@@ -26,6 +26,8 @@ import (
 	"k8s.io/client-go/tools/record"
 	cloudprovider "k8s.io/cloud-provider"
 	"k8s.io/utils/clock"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // account is the ServiceAccount that the provider acts as: what it writes is what the
@@ -147,7 +149,7 @@ func (p *Provider) Run(ctx context.Context) error {
 	defer broadcaster.Shutdown()
 	broadcaster.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: p.client.CoreV1().Events("")})
 	p.events = broadcaster.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "baremetal-load-balancer"})
-	return p.elect(ctx)
+	return panics.Restart(ctx, p.opts.Logger, ProviderName, p.elect)
 }
 
 // ProviderName implements cloudprovider.Interface.

@@ -29,6 +29,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/cloud/metrics"
 	"github.com/skiff-k8s/skiff/controllers/controller"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Config of a Controller.
@@ -90,10 +91,13 @@ func (c *Controller) followAddresses(ctx context.Context) {
 				continue // not initialized yet
 			}
 			group.Go(func() error {
-				meta, err := c.addresses(ctx, n)
-				if err == nil && meta != nil {
-					err = c.setAddresses(ctx, n, meta.NodeAddresses)
-				}
+				err := panics.Call(c.cfg.Logger, c.loop.Name, func() error {
+					meta, err := c.addresses(ctx, n)
+					if err != nil || meta == nil {
+						return err
+					}
+					return c.setAddresses(ctx, n, meta.NodeAddresses)
+				})
 				if err != nil && ctx.Err() == nil {
 					// The next period tries again.
 					c.cfg.Logger.Warn("follow a node's addresses", "node", n.Name, "err", err)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/cloud/metrics"
 	"github.com/skiff-k8s/skiff/controllers/controller"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Config of a Controller.
@@ -82,7 +83,7 @@ func (c *Controller) monitor(ctx context.Context) {
 	group.SetLimit(max(1, c.cfg.Workers))
 	for _, n := range nodes {
 		group.Go(func() error {
-			if err := c.look(ctx, n); err != nil && ctx.Err() == nil {
+			if err := panics.Call(c.cfg.Logger, "cloud-node-lifecycle", func() error { return c.look(ctx, n) }); err != nil && ctx.Err() == nil {
 				// The next period tries again.
 				c.cfg.Logger.Warn("look after a node's machine", "node", n.Name, "err", err)
 			}
@@ -149,7 +150,7 @@ func (c *Controller) remove(ctx context.Context, n *corev1.Node) error {
 func (c *Controller) exists(ctx context.Context, n *corev1.Node) (bool, error) {
 	if v2, ok := c.cfg.Provider.InstancesV2(); ok {
 		exists, err := v2.InstanceExists(ctx, n)
-		c.count("instance_exists", found(exists, err))
+		c.record(providerCall{operation: "instance_exists", err: err, missing: !exists})
 		return exists, err
 	}
 	instances, ok := c.cfg.Provider.Instances()
@@ -164,21 +165,14 @@ func (c *Controller) exists(ctx context.Context, n *corev1.Node) (bool, error) {
 		return false, err
 	}
 	exists, err := instances.InstanceExistsByProviderID(ctx, id)
-	c.count("instance_exists", found(exists, err))
+	c.record(providerCall{operation: "instance_exists", err: err, missing: !exists})
 	return exists, err
-}
-
-func found(exists bool, err error) error {
-	if err == nil && !exists {
-		return cloudprovider.InstanceNotFound
-	}
-	return err
 }
 
 func (c *Controller) isDown(ctx context.Context, n *corev1.Node) (bool, error) {
 	if v2, ok := c.cfg.Provider.InstancesV2(); ok {
 		down, err := v2.InstanceShutdown(ctx, n)
-		c.count("instance_shutdown", err)
+		c.record(providerCall{operation: "instance_shutdown", err: err})
 		return down, err
 	}
 	instances, ok := c.cfg.Provider.Instances()
@@ -193,7 +187,7 @@ func (c *Controller) isDown(ctx context.Context, n *corev1.Node) (bool, error) {
 		return false, err
 	}
 	down, err := instances.InstanceShutdownByProviderID(ctx, id)
-	c.count("instance_shutdown", err)
+	c.record(providerCall{operation: "instance_shutdown", err: err})
 	if errors.Is(err, cloudprovider.NotImplemented) {
 		return false, nil
 	}
@@ -206,21 +200,6 @@ func (c *Controller) providerID(ctx context.Context, n *corev1.Node) (string, er
 		return n.Spec.ProviderID, nil
 	}
 	id, err := cloudprovider.GetInstanceProviderID(ctx, c.cfg.Provider, types.NodeName(n.Name))
-	c.count("instance_metadata", err)
+	c.record(providerCall{operation: "instance_metadata", err: err})
 	return id, err
-}
-
-func (c *Controller) count(operation string, err error) {
-	result := "success"
-	switch {
-	case errors.Is(err, cloudprovider.NotImplemented):
-		result = "not_implemented"
-	case errors.Is(err, cloudprovider.InstanceNotFound):
-		result = "instance_not_found"
-	case errors.Is(err, context.Canceled):
-		result = "canceled"
-	case err != nil:
-		result = "error"
-	}
-	c.cfg.Metrics.Count(metrics.ProviderCalls, "operation", operation, "result", result)
 }

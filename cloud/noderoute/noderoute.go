@@ -27,9 +27,11 @@ import (
 
 	"github.com/skiff-k8s/skiff/cloud/metrics"
 	"github.com/skiff-k8s/skiff/controllers/controller"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
+	controllerName = "node-route-controller"
 	// leastPause bounds how often changes of nodes have all routes looked at (KEP-5237).
 	leastPause = 10 * time.Second
 	// atATime bounds the calls of the provider that are under way.
@@ -107,7 +109,11 @@ func (c *Controller) Run(ctx context.Context) error {
 	trigger := "periodic"
 	for {
 		begin := c.cfg.Clock.Now()
-		changed, err := c.reconcile(ctx)
+		var changed bool
+		err := panics.Call(c.cfg.Logger, controllerName, func() (err error) {
+			changed, err = c.reconcile(ctx)
+			return err
+		})
 		c.count(changed, err, trigger)
 		if err != nil && ctx.Err() == nil {
 			c.cfg.Logger.Warn("reconcile routes of nodes", "err", err)
@@ -166,7 +172,7 @@ func (c *Controller) reconcile(ctx context.Context) (changed bool, err error) {
 	takes.SetLimit(atATime)
 	for _, r := range p.take {
 		takes.Go(func() error {
-			if err := c.routes.DeleteRoute(ctx, c.cfg.ClusterName, r); err != nil {
+			if err := panics.Call(c.cfg.Logger, controllerName, func() error { return c.routes.DeleteRoute(ctx, c.cfg.ClusterName, r) }); err != nil {
 				c.cfg.Logger.Warn("delete route", "route", r.Name, "to", r.DestinationCIDR, "err", err)
 				return nil
 			}
@@ -184,7 +190,7 @@ func (c *Controller) reconcile(ctx context.Context) (changed bool, err error) {
 	makes.SetLimit(atATime)
 	for _, w := range p.make {
 		makes.Go(func() error {
-			if err := c.create(ctx, w); err != nil {
+			if err := panics.Call(c.cfg.Logger, controllerName, func() error { return c.create(ctx, w) }); err != nil {
 				mu.Lock()
 				failed[w.node.Name] = true
 				mu.Unlock()
@@ -199,7 +205,8 @@ func (c *Controller) reconcile(ctx context.Context) (changed bool, err error) {
 	tells.SetLimit(atATime)
 	for _, n := range p.told {
 		tells.Go(func() error {
-			if err := c.tell(ctx, n, len(n.Spec.PodCIDRs) > 0 && !failed[n.Name]); err != nil && ctx.Err() == nil {
+			routed := len(n.Spec.PodCIDRs) > 0 && !failed[n.Name]
+			if err := panics.Call(c.cfg.Logger, controllerName, func() error { return c.tell(ctx, n, routed) }); err != nil && ctx.Err() == nil {
 				c.cfg.Logger.Warn("tell whether a node has routes", "node", n.Name, "err", err)
 			}
 			return nil

@@ -14,6 +14,7 @@ import (
 	cloudprovider "k8s.io/cloud-provider"
 
 	"github.com/skiff-k8s/skiff/cloud/metrics"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // toBeDeleted is the cluster autoscaler's taint of nodes that it is about to delete.
@@ -77,7 +78,7 @@ func (c *Controller) syncNodes(ctx context.Context, _ struct{}) (time.Duration, 
 			if before := c.setSynced(key, nodes); sameNodes(eligible(before), nodes) {
 				return nil
 			}
-			if err := c.update(ctx, svc, nodes); err != nil {
+			if err := panics.Call(c.cfg.Logger, c.loop.Name, func() error { return c.update(ctx, svc, nodes) }); err != nil {
 				c.cfg.Metrics.Count(metrics.NodeSyncErrors)
 				c.cfg.Logger.Warn("update the nodes of a load balancer", "service", key.String(), "err", err)
 				c.loop.Add(key)

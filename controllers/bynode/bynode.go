@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/skiff-k8s/skiff/controllers/controller"
 )
 
 const indexName = "nodeName"
@@ -16,7 +18,7 @@ type Index struct{ indexer cache.Indexer }
 // New adds the index to the pod informer, once for all its users.
 func New(inf cache.SharedIndexInformer) (Index, error) {
 	if _, ok := inf.GetIndexer().GetIndexers()[indexName]; !ok {
-		err := inf.AddIndexers(cache.Indexers{indexName: func(o any) ([]string, error) {
+		err := controller.AddIndexers(inf, cache.Indexers{indexName: func(o any) ([]string, error) {
 			if p, ok := o.(*corev1.Pod); ok && p.Spec.NodeName != "" {
 				return []string{p.Spec.NodeName}, nil
 			}

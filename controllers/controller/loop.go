@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Key names an object; Namespace is empty for those of the cluster.
@@ -73,7 +75,11 @@ func (l *Loop[K]) Run(ctx context.Context) error {
 
 func (l *Loop[K]) work(ctx context.Context, key K) {
 	defer l.Done(key)
-	again, err := l.reconcile(ctx, key)
+	var again time.Duration
+	err := panics.Call(l.logger, l.Name, func() (err error) {
+		again, err = l.reconcile(ctx, key)
+		return err
+	})
 	switch {
 	case err == nil:
 		l.Forget(key)
@@ -89,6 +95,9 @@ func (l *Loop[K]) work(ctx context.Context, key K) {
 		}
 		l.logger.Log(ctx, level, "reconciling failed, it will be retried", "key", fmt.Sprint(key), "err", err)
 		l.AddRateLimited(key)
+		if again > 0 { // a long backoff must not postpone a deadline or a schedule
+			l.AddAfter(key, again)
+		}
 	}
 }
 
@@ -127,37 +136,12 @@ func OnEach[T any](f func(obj T)) Handlers[T] {
 // Handle registers typed handlers and returns what says that they have seen the
 // informer's initial objects.
 func Handle[T any](inf cache.SharedInformer, h Handlers[T]) (cache.InformerSynced, error) {
-	reg, err := inf.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: func(o any) {
-			if obj, ok := o.(T); ok && h.Added != nil {
-				h.Added(obj)
-			}
-		},
-		UpdateFunc: func(a, b any) {
-			old, ok1 := a.(T)
-			obj, ok2 := b.(T)
-			if ok1 && ok2 && h.Updated != nil {
-				h.Updated(old, obj)
-			}
-		},
-		DeleteFunc: func(o any) {
-			if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
-				o = gone.Obj
-			}
-			if obj, ok := o.(T); ok && h.Deleted != nil {
-				h.Deleted(obj)
-			}
-		},
-	})
-	if err != nil {
-		return nil, fmt.Errorf("adding event handler: %w", err)
-	}
-	return reg.HasSynced, nil
+	return register(inf, h, nil, "event-handler")
 }
 
 // Watch registers handlers and makes the loop wait for them.
 func Watch[T any, K comparable](l *Loop[K], inf cache.SharedInformer, h Handlers[T]) error {
-	synced, err := Handle(inf, h)
+	synced, err := register(inf, h, l.logger, l.Name)
 	if err != nil {
 		return fmt.Errorf("%s: %w", l.Name, err)
 	}

@@ -42,3 +42,11 @@ func (p *Pace[K]) Wait(key K, size int) time.Duration {
 	p.last[key] = now
 	return 0
 }
+
+// Reset lets the next pass start at once. Call it when the object is deleted, and after a
+// failure: a retry that only waited would count as a success and reset the backoff.
+func (p *Pace[K]) Reset(key K) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.last, key)
+}

@@ -121,10 +121,9 @@ func (c *Controller) deleted(n *corev1.Node) {
 // decide asks the index, and wakes the node that waits for what has become free by that.
 func (c *Controller) decide(ask func()) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	ask()
-	next, ok := c.index.Next()
-	c.mu.Unlock()
-	if ok {
+	if next, ok := c.index.Next(); ok {
 		c.loop.Add(controller.Key{Name: next.Name})
 	}
 }

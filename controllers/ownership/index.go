@@ -7,10 +7,13 @@ package ownership
 
 import (
 	"fmt"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/skiff-k8s/skiff/controllers/controller"
 )
 
 const (
@@ -26,7 +29,7 @@ type Index[T metav1.Object] struct {
 // NewIndex adds the index to a shared informer, once for all its users.
 func NewIndex[T metav1.Object](inf cache.SharedIndexInformer) (Index[T], error) {
 	if _, ok := inf.GetIndexer().GetIndexers()[indexName]; !ok {
-		err := inf.AddIndexers(cache.Indexers{indexName: func(o any) ([]string, error) {
+		err := controller.AddIndexers(inf, cache.Indexers{indexName: func(o any) ([]string, error) {
 			obj, ok := o.(metav1.Object)
 			if !ok {
 				return nil, nil
@@ -45,6 +48,12 @@ func NewIndex[T metav1.Object](inf cache.SharedIndexInformer) (Index[T], error) 
 
 // OwnedBy returns the shared objects whose controller has that uid.
 func (x Index[T]) OwnedBy(uid types.UID) []T { return x.by(string(uid)) }
+
+// Dependents returns the shared objects that a namespaced owner controls. Unlike OwnedBy, it
+// ignores objects in other namespaces, whose references to the owner are invalid.
+func (x Index[T]) Dependents(owner metav1.Object) []T {
+	return slices.DeleteFunc(x.OwnedBy(owner.GetUID()), func(o T) bool { return o.GetNamespace() != owner.GetNamespace() })
+}
 
 // Orphans returns the shared objects of a namespace that have no controller.
 func (x Index[T]) Orphans(namespace string) []T { return x.by(orphanPrefix + namespace) }

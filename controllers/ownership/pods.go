@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/ptr"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // NewPod makes a pod of a template for its controller; the server completes the name.
@@ -102,8 +104,9 @@ const parallelism = 16
 
 // Parallel calls f for 0..n-1 and returns how many succeeded and one of the errors.
 func Parallel(n int, f func(i int) error) (int, error) {
+	call := func(i int) error { return panics.Call(nil, "pod-writer", func() error { return f(i) }) }
 	if n == 1 {
-		if err := f(0); err != nil {
+		if err := call(0); err != nil {
 			return 0, err
 		}
 		return 1, nil
@@ -118,7 +121,7 @@ func Parallel(n int, f func(i int) error) (int, error) {
 	for range min(n, parallelism) {
 		wg.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				if err := f(i); err != nil {
+				if err := call(i); err != nil {
 					once.Do(func() { first = err })
 				} else {
 					good.Add(1)

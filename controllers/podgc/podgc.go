@@ -23,9 +23,12 @@ import (
 
 	"github.com/skiff-k8s/skiff/controllers/controller"
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
+	controllerName = "pod-garbage-collector-controller"
+
 	period     = 20 * time.Second
 	quarantine = 40 * time.Second // a node may be made again under its name
 	// Threshold is upstream's --terminated-pod-gc-threshold.
@@ -58,8 +61,8 @@ func (c *Controller) Run(ctx context.Context) error {
 	t := c.cfg.Clock.NewTicker(period)
 	defer t.Stop()
 	for {
-		if err := c.collect(ctx); err != nil && ctx.Err() == nil {
-			c.cfg.Logger.Warn("removing pods failed, it will be retried", "controller", "pod-garbage-collector-controller", "err", err)
+		if err := panics.Call(c.cfg.Logger, controllerName, func() error { return c.collect(ctx) }); err != nil && ctx.Err() == nil {
+			c.cfg.Logger.Warn("removing pods failed, it will be retried", "controller", controllerName, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -134,7 +137,7 @@ func (c *Controller) collect(ctx context.Context) error {
 	var errs []error
 	each := func(pods []*corev1.Pod, cond *corev1.PodCondition) {
 		for _, p := range pods {
-			errs = append(errs, c.remove(ctx, p, cond))
+			errs = append(errs, panics.Call(c.cfg.Logger, controllerName, func() error { return c.remove(ctx, p, cond) }))
 		}
 	}
 	each(f.ended, nil)
