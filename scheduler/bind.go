@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/scheduler/framework"
 	"github.com/skiff-k8s/skiff/scheduler/queue"
 	"github.com/skiff-k8s/skiff/scheduler/snapshot"
@@ -103,7 +104,12 @@ func (b *binding) decide(err error) {
 }
 
 // commit runs PreBind and Bind. Only the latter counts as a write: the former may wait long.
-func (s *Scheduler) commit(ctx context.Context, b *binding) error {
+func (s *Scheduler) commit(ctx context.Context, b *binding) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = panics.Record(s.cfg.Logger, componentName, value)
+		}
+	}()
 	for _, pl := range b.profile.preBinds {
 		if err := pl.PreBind(ctx, b.cycle, b.node); err != nil {
 			return fmt.Errorf("preparing to bind: %w", err)
@@ -119,7 +125,7 @@ func (s *Scheduler) commit(ctx context.Context, b *binding) error {
 		return b.profile.binds[0].Bind(ctx, b.item.Pod.Pod, b.node)
 	}
 	pod := b.item.Pod
-	err := s.cfg.Client.CoreV1().Pods(pod.Namespace).Bind(ctx, &corev1.Binding{
+	err = s.cfg.Client.CoreV1().Pods(pod.Namespace).Bind(ctx, &corev1.Binding{
 		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
 		Target:     corev1.ObjectReference{Kind: "Node", Name: b.node},
 	}, metav1.CreateOptions{})
@@ -151,9 +157,7 @@ func (s *Scheduler) finish(ctx context.Context, b *binding, err error) {
 // unbound undoes an assumption and queues the pod again, unless it is gone.
 func (s *Scheduler) unbound(ctx context.Context, b *binding, err error, refused *framework.Status) {
 	delete(s.bindings, b.item.UID)
-	for i := len(b.profile.reserves) - 1; i >= 0; i-- {
-		b.profile.reserves[i].Unreserve(b.cycle, b.node)
-	}
+	s.unreserve(b.profile.reserves, b.cycle, b.node)
 	was := s.snap.Pod(b.item.UID)
 	s.snap.Forget(b.item.UID)
 	now := s.cfg.Clock.Now()

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/skiff-k8s/skiff/scheduler/framework"
 	"github.com/skiff-k8s/skiff/scheduler/snapshot"
@@ -41,6 +42,10 @@ type searcher struct {
 	totals   []int64
 	// tried counts the nodes looked at.
 	tried int
+
+	// current is the node that a plugin is examining; excluded are those on which one panicked.
+	current  *snapshot.Node
+	excluded []*snapshot.Node
 }
 
 var notChosen = framework.NewStatus(framework.Unresolvable, "NodeAffinity", "node(s) didn't satisfy plugin(s) [NodeAffinity]")
@@ -156,6 +161,10 @@ func (s *searcher) check(n *snapshot.Node) *framework.Status {
 // filter asks the plugins about a node: with the pods that are nominated to it, for they
 // come first, and then without, for they may never come.
 func (s *searcher) filter(n *snapshot.Node) *framework.Status {
+	if slices.Contains(s.excluded, n) {
+		return excludedNode
+	}
+	s.current = n
 	if s.cycle.Nominated != nil {
 		if st := s.filterWithGuests(n); st != nil {
 			return st
@@ -220,19 +229,23 @@ func (s *searcher) best() *snapshot.Node {
 	clear(s.totals)
 	for i := range s.profile.scorers {
 		sc := &s.profile.scorers[i]
+		s.current = nil
 		if sc.weight == 0 || sc.pre != nil && sc.pre.PreScore(s.cycle, nodes) != nil {
 			continue // a plugin that cannot score does not
 		}
 		if sc.normalize == nil {
 			for j, n := range nodes {
+				s.current = n
 				s.totals[j] += sc.weight * sc.score.Score(s.cycle, n)
 			}
 			continue
 		}
 		s.scores = resized(s.scores, len(nodes))
 		for j, n := range nodes {
+			s.current = n
 			s.scores[j] = sc.score.Score(s.cycle, n)
 		}
+		s.current = nil
 		sc.normalize.Normalize(s.cycle, nodes, s.scores)
 		for j := range nodes {
 			s.totals[j] += sc.weight * s.scores[j]

@@ -11,8 +11,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/skiff-k8s/skiff/internal/redeliver"
 	"github.com/skiff-k8s/skiff/scheduler/framework"
 )
 
@@ -50,18 +52,31 @@ func (b *inbox) drain(now time.Time) {
 }
 
 // on registers handlers that post to the inbox.
-func on[T any](s *Scheduler, inf cache.SharedInformer, changed func(old, obj *T, now time.Time)) error {
+func on[T any, P interface {
+	*T
+	GetUID() types.UID
+}](s *Scheduler, inf cache.SharedInformer, changed func(old, obj *T, now time.Time)) error {
+	uid := func(o *T) string { return string(P(o).GetUID()) }
+	handler := &redeliver.Handler[T]{
+		Apply: func(old, obj *T) { changed(old, obj, s.cfg.Clock.Now()) },
+		Key:   uid, Panicked: s.retryEvent, Component: componentName, Logger: s.cfg.Logger,
+	}
+	post := func(old, obj *T) { s.inbox.post(func(time.Time) { handler.Deliver(old, obj) }) }
 	reg, err := inf.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: func(o any) {
 			if obj, ok := o.(*T); ok {
-				s.inbox.post(func(now time.Time) { changed(nil, obj, now) })
+				post(nil, obj)
 			}
 		},
 		UpdateFunc: func(a, o any) {
 			old, ok1 := a.(*T)
 			obj, ok2 := o.(*T)
 			if ok1 && ok2 {
-				s.inbox.post(func(now time.Time) { changed(old, obj, now) })
+				if uid(old) != uid(obj) { // deleted and recreated between two lists
+					post(old, nil)
+					old = nil
+				}
+				post(old, obj)
 			}
 		},
 		DeleteFunc: func(o any) {
@@ -69,7 +84,7 @@ func on[T any](s *Scheduler, inf cache.SharedInformer, changed func(old, obj *T,
 				o = gone.Obj
 			}
 			if obj, ok := o.(*T); ok {
-				s.inbox.post(func(now time.Time) { changed(obj, nil, now) })
+				post(obj, nil)
 			}
 		},
 	})
@@ -209,6 +224,7 @@ func (s *Scheduler) podPlaced(old, pod *corev1.Pod, now time.Time) {
 // podGone forgets a pod that was deleted or has ended.
 func (s *Scheduler) podGone(pod *corev1.Pod, now time.Time) {
 	s.queue.Delete(pod.UID)
+	delete(s.gateFailed, pod.UID)
 	s.denominate(pod.UID, "", now)
 	s.rejectWaiting(pod.UID, "pod was deleted")
 	if was := s.snap.RemovePod(pod.UID); was != nil {

@@ -69,6 +69,8 @@ type Scheduler struct {
 	search    searcher
 	nominated map[string]map[types.UID]*snapshot.Pod
 	bindings  map[types.UID]*binding
+	// gateFailed holds the pods on which a PreEnqueue plugin panicked.
+	gateFailed map[types.UID]bool
 }
 
 // New makes a scheduler; it starts nothing, but asks Informers for what it needs.
@@ -86,13 +88,14 @@ func New(cfg Config) (*Scheduler, error) {
 		cfg.Seed = rand.Uint64()
 	}
 	s := &Scheduler{
-		cfg:       cfg,
-		profiles:  map[string]*profile{},
-		events:    cfg.Events,
-		writes:    make(chan struct{}, maxWrites),
-		snap:      snapshot.New(),
-		nominated: map[string]map[types.UID]*snapshot.Pod{},
-		bindings:  map[types.UID]*binding{},
+		cfg:        cfg,
+		profiles:   map[string]*profile{},
+		events:     cfg.Events,
+		writes:     make(chan struct{}, maxWrites),
+		snap:       snapshot.New(),
+		nominated:  map[string]map[types.UID]*snapshot.Pod{},
+		bindings:   map[types.UID]*binding{},
+		gateFailed: map[types.UID]bool{},
 	}
 	s.inbox.signal = make(chan struct{}, 1)
 	s.search.rnd = rand.New(rand.NewPCG(cfg.Seed, 0))
@@ -104,14 +107,10 @@ func New(cfg Config) (*Scheduler, error) {
 		if s.profiles[pr.Name] != nil {
 			return nil, fmt.Errorf("scheduler: two profiles are named %s", pr.Name)
 		}
+		s.guardHints(pr)
 		s.profiles[pr.Name] = pr
 	}
-	s.queue = queue.New(func(p *corev1.Pod) *framework.Status {
-		if pr := s.profiles[p.Spec.SchedulerName]; pr != nil {
-			return pr.gate(p)
-		}
-		return nil
-	})
+	s.queue = queue.New(s.gate)
 	if err := s.watch(); err != nil {
 		return nil, fmt.Errorf("scheduler: %w", err)
 	}
@@ -121,6 +120,8 @@ func New(cfg Config) (*Scheduler, error) {
 // Run schedules until ctx ends and all that was under way has stopped.
 func (s *Scheduler) Run(ctx context.Context) error {
 	defer s.wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // after a panic, pending bindings must stop before the wait
 	s.ctx = ctx
 	if !s.waitSynced(ctx) {
 		return nil
@@ -131,7 +132,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		now := s.cfg.Clock.Now()
 		s.inbox.drain(now)
 		if it := s.queue.Pop(now); it != nil {
-			s.attempt(ctx, it)
+			s.schedule(ctx, it)
 			continue
 		}
 		wait := time.Hour
@@ -173,12 +174,17 @@ func (s *Scheduler) attempt(ctx context.Context, it *queue.Item) {
 		}
 		return
 	}
+	if s.gateFailed[it.UID] && pr.gate(it.Pod.Pod) != nil {
+		s.queue.Delete(it.UID)
+		s.queue.Add(it.Pod.Pod, s.cfg.Clock.Now())
+		return
+	}
 	s.snap.Order()
 	c := &framework.Cycle{Pod: it.Pod, Snap: s.snap, Now: s.cfg.Clock.Now()}
 	if len(s.nominated) > 0 {
 		c.Nominated = s.rivals(it.Pod)
 	}
-	node, f := s.find(c, pr)
+	node, f := s.findGuarded(c, pr)
 	if node == nil {
 		s.failed(ctx, it, pr, c, f)
 		return
@@ -232,10 +238,12 @@ func (s *Scheduler) find(c *framework.Cycle, pr *profile) (*snapshot.Node, *fail
 // reserve asks all Reserve plugins, undoing what succeeded when one fails.
 func (s *Scheduler) reserve(c *framework.Cycle, pr *profile, n *snapshot.Node) *framework.Status {
 	for i, r := range pr.reserves {
-		if st := r.Reserve(c, n); st != nil {
-			for j := i; j >= 0; j-- {
-				pr.reserves[j].Unreserve(c, n.Name())
-			}
+		var st *framework.Status
+		if err := s.guard(func() { st = r.Reserve(c, n) }); err != nil {
+			st = framework.Failed("Reserve", err)
+		}
+		if st != nil {
+			s.unreserve(pr.reserves[:i+1], c, n.Name())
 			return st
 		}
 	}
@@ -339,7 +347,7 @@ func (s *Scheduler) write(ctx context.Context, f func(ctx context.Context)) {
 		select {
 		case s.writes <- struct{}{}:
 			defer func() { <-s.writes }()
-			f(ctx)
+			_ = s.guard(func() { f(ctx) }) // already logged
 		case <-ctx.Done():
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/scheduler/framework"
 	"github.com/skiff-k8s/skiff/scheduler/plugins/interpodaffinity"
 	"github.com/skiff-k8s/skiff/scheduler/plugins/podtopologyspread"
@@ -158,10 +159,15 @@ func (s *Scheduler) evict(c *framework.Cycle, n *framework.Nomination) {
 		}
 		victim := v.Pod
 		s.write(s.ctx, func(ctx context.Context) {
-			if err := s.evictOne(ctx, preemptor, victim, node); err != nil && ctx.Err() == nil {
+			err := panics.Call(s.cfg.Logger, componentName, func() error { return s.evictOne(ctx, preemptor, victim, node) })
+			if err != nil && ctx.Err() == nil {
 				s.cfg.Logger.Warn("preempting failed", "pod", victim.Namespace+"/"+victim.Name, "err", err)
 				// Without it the preemptor may fit no better: try again.
-				s.inbox.post(func(now time.Time) { s.queue.Activate(preemptor.UID, now) })
+				s.inbox.post(func(now time.Time) {
+					if s.queue.Parked(preemptor.UID) {
+						s.queue.Failed(s.queue.Get(preemptor.UID), nil, nil, true, now)
+					}
+				})
 			}
 		})
 	}

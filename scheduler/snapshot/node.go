@@ -36,7 +36,7 @@ func (n *Node) Name() string { return n.Object.Name }
 func (n *Node) setObject(o *corev1.Node) {
 	n.Object = o
 	n.Allocatable = ResourcesOf(o.Status.Allocatable)
-	n.AllowedPods = int(o.Status.Allocatable.Pods().Value())
+	n.AllowedPods = int(amount(*o.Status.Allocatable.Pods(), 0))
 	n.HardTaints, n.SoftTaints = nil, nil
 	for _, t := range o.Spec.Taints {
 		switch t.Effect {
@@ -112,7 +112,18 @@ func swapDelete(list []*Pod, i int) []*Pod {
 }
 
 func (n *Node) account(p *Pod, sign int64) {
+	if sign < 0 && (n.Requested.saturated() || max(n.NonzeroCPU, n.NonzeroMemory) == maxAmount) {
+		n.recount() // subtracting from a capped sum would give too little
+		return
+	}
 	n.Requested.add(&p.Requests, sign)
-	n.NonzeroCPU += sign * p.NonzeroCPU
-	n.NonzeroMemory += sign * p.NonzeroMemory
+	addAmount(&n.NonzeroCPU, sign*p.NonzeroCPU)
+	addAmount(&n.NonzeroMemory, sign*p.NonzeroMemory)
+}
+
+func (n *Node) recount() {
+	n.Requested, n.NonzeroCPU, n.NonzeroMemory = Resources{}, 0, 0
+	for _, p := range n.Pods {
+		n.account(p, 1)
+	}
 }

@@ -43,7 +43,8 @@ func NewPod(p *corev1.Pod) *Pod {
 	if complete(&p.Spec) {
 		q.NonzeroCPU, q.NonzeroMemory = q.Requests.MilliCPU, q.Requests.Memory
 	} else {
-		q.NonzeroCPU, q.NonzeroMemory = podfit.NonzeroRequests(p)
+		cpu, memory := podfit.NonzeroRequests(p)
+		q.NonzeroCPU, q.NonzeroMemory = bounded(cpu), bounded(memory)
 	}
 	if p.Spec.Priority != nil {
 		q.Priority = *p.Spec.Priority

@@ -9,10 +9,13 @@ package snapshot
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // Resources are amounts in the units scheduling counts in: thousandths of CPUs, bytes,
@@ -41,14 +44,14 @@ func ResourcesOf(list corev1.ResourceList) Resources {
 func (r *Resources) set(name corev1.ResourceName, q resource.Quantity) {
 	switch name {
 	case corev1.ResourceCPU:
-		r.MilliCPU = q.MilliValue()
+		r.MilliCPU = amount(q, resource.Milli)
 	case corev1.ResourceMemory:
-		r.Memory = q.Value()
+		r.Memory = amount(q, 0)
 	case corev1.ResourceEphemeralStorage:
-		r.EphemeralStorage = q.Value()
+		r.EphemeralStorage = amount(q, 0)
 	case corev1.ResourcePods:
 	default:
-		r.Scalars = append(r.Scalars, Scalar{name, q.Value()})
+		r.Scalars = append(r.Scalars, Scalar{name, amount(q, 0)})
 	}
 }
 
@@ -82,17 +85,33 @@ func (r *Resources) Zero() bool {
 
 // add adds sign × o.
 func (r *Resources) add(o *Resources, sign int64) {
-	r.MilliCPU += sign * o.MilliCPU
-	r.Memory += sign * o.Memory
-	r.EphemeralStorage += sign * o.EphemeralStorage
+	addAmount(&r.MilliCPU, sign*o.MilliCPU)
+	addAmount(&r.Memory, sign*o.Memory)
+	addAmount(&r.EphemeralStorage, sign*o.EphemeralStorage)
 next:
 	for i := range o.Scalars {
 		for j := range r.Scalars {
 			if r.Scalars[j].Name == o.Scalars[i].Name {
-				r.Scalars[j].Value += sign * o.Scalars[i].Value
+				addAmount(&r.Scalars[j].Value, sign*o.Scalars[i].Value)
 				continue next
 			}
 		}
 		r.Scalars = append(r.Scalars, Scalar{o.Scalars[i].Name, sign * o.Scalars[i].Value})
 	}
+}
+
+// maxAmount caps amounts and their sums, so that adding any two cannot overflow.
+const maxAmount = math.MaxInt64 / 2
+
+func bounded(n int64) int64 { return min(max(n, 0), maxAmount) }
+
+func amount(q resource.Quantity, scale resource.Scale) int64 {
+	return bounded(saturate.Quantity(q, scale))
+}
+
+func addAmount(sum *int64, n int64) { *sum = min(*sum+n, maxAmount) }
+
+func (r *Resources) saturated() bool {
+	return max(r.MilliCPU, r.Memory, r.EphemeralStorage) == maxAmount ||
+		slices.ContainsFunc(r.Scalars, func(s Scalar) bool { return s.Value == maxAmount })
 }

@@ -153,11 +153,8 @@ func (s *Snapshot) Forget(uid types.UID) {
 
 // SetPod adds or updates a pod that has a node, confirming an assumption.
 func (s *Snapshot) SetPod(o *corev1.Pod) {
-	was := s.pods[o.UID]
-	if was != nil {
-		s.RemovePod(o.UID)
-	}
 	p := NewPod(o)
+	s.RemovePod(o.UID)
 	s.pods[o.UID] = &placed{pod: p, node: o.Spec.NodeName}
 	s.Place(p, s.node(o.Spec.NodeName))
 }
@@ -221,5 +218,20 @@ func each(set map[*Node]struct{}, f func(*Node)) {
 		if n.Object != nil {
 			f(n)
 		}
+	}
+}
+
+// Rebuild recomputes each node's state from the recorded pods. It discards whatever an
+// interrupted cycle left behind with Place and Displace.
+func (s *Snapshot) Rebuild() {
+	clear(s.ImageNodes)
+	for _, n := range s.byName {
+		n.Pods, n.Ports, n.Affine, n.Repelling = nil, nil, nil, nil
+		n.recount()
+		s.mark(n)
+		s.countImages(n, 1)
+	}
+	for _, p := range s.pods {
+		s.Place(p.pod, s.node(p.node))
 	}
 }

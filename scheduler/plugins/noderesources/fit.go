@@ -3,6 +3,7 @@
 package noderesources
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,9 @@ import (
 
 // FitName is the plugin's name in configurations.
 const FitName = "NodeResourcesFit"
+
+// maxCachedReasons bounds the status cache, in bytes: pods choose the resource names in it.
+const maxCachedReasons = 64 << 10
 
 // Weighted is a resource and its weight in a score.
 type Weighted struct {
@@ -41,6 +45,7 @@ type Fit struct {
 
 	mu       sync.Mutex
 	statuses map[string]*framework.Status // by reasons, so that each is made once
+	cached   int                          // bytes in the keys of statuses
 }
 
 // NewFit makes the plugin.
@@ -124,6 +129,10 @@ func (f *Fit) insufficient(r *snapshot.Resources, n *snapshot.Node, pods, cpu, m
 	st := f.statuses[key]
 	if st == nil {
 		st = framework.NewStatus(code, FitName, reasons...)
+		if f.cached += len(key); f.cached > maxCachedReasons {
+			clear(f.statuses)
+			f.cached = len(key)
+		}
 		f.statuses[key] = st
 	}
 	return st
@@ -144,9 +153,9 @@ func (f *Fit) Score(c *framework.Cycle, n *snapshot.Node) int64 {
 		var score int64
 		switch {
 		case f.args.MostAllocated:
-			score = min(want, allocatable) * framework.MaxScore / allocatable
+			score = share(min(want, allocatable), allocatable)
 		case want <= allocatable:
-			score = (allocatable - want) * framework.MaxScore / allocatable
+			score = share(allocatable-want, allocatable)
 		}
 		sum += score * r.Weight
 		weights += r.Weight
@@ -163,19 +172,27 @@ func leastAllocated2(p *snapshot.Pod, n *snapshot.Node) int64 {
 	if have := n.Allocatable.MilliCPU; have > 0 {
 		weights++
 		if left := have - n.NonzeroCPU - p.NonzeroCPU; left > 0 {
-			sum += left * framework.MaxScore / have
+			sum += share(left, have)
 		}
 	}
 	if have := n.Allocatable.Memory; have > 0 {
 		weights++
 		if left := have - n.NonzeroMemory - p.NonzeroMemory; left > 0 {
-			sum += left * framework.MaxScore / have
+			sum += share(left, have)
 		}
 	}
 	if weights == 0 {
 		return 0
 	}
 	return sum / weights
+}
+
+// share scales part of whole to a score without overflowing.
+func share(part, whole int64) int64 {
+	if part > math.MaxInt64/framework.MaxScore {
+		return part / (whole / framework.MaxScore)
+	}
+	return part * framework.MaxScore / whole
 }
 
 func isScalar(name corev1.ResourceName) bool {
@@ -201,7 +218,7 @@ func (f *Fit) Hints() []framework.Hint {
 		{Kinds: framework.SelfUpdate},
 		{Kinds: framework.NodeAdd | framework.NodeAllocatable, Worth: func(p *snapshot.Pod, e framework.Event) bool {
 			have := snapshot.ResourcesOf(e.Node.Status.Allocatable)
-			if !fitsEmpty(&p.Requests, &have, f) || e.Node.Status.Allocatable.Pods().Value() == 0 {
+			if !fitsEmpty(&p.Requests, &have, f) || e.Node.Status.Allocatable.Pods().IsZero() {
 				return false
 			}
 			return e.OldNode == nil || grown(&p.Requests, e.OldNode, e.Node)

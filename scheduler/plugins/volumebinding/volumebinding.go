@@ -140,7 +140,9 @@ func (pl *Plugin) PreFilter(c *framework.Cycle) *framework.Status {
 		if !delay || claim.Spec.VolumeName != "" {
 			return immediate
 		}
-		s.waiting = append(s.waiting, claim)
+		if slices.Index(names, name) == i { // several volumes may name one claim
+			s.waiting = append(s.waiting, claim)
+		}
 	}
 	if st := pl.load(s); st != nil {
 		return st
@@ -210,7 +212,7 @@ func (pl *Plugin) decide(s *state, n *snapshot.Node) (decision, *framework.Statu
 			continue
 		}
 		class := volume.GetPersistentVolumeClaimClass(claim)
-		v, err := volume.FindMatchingVolume(claim, s.byClass[class], n.Object, taken, true, false)
+		v, err := volume.FindMatchingVolume(claim, s.byClass[class], n.Object, taken, true, true)
 		if err != nil {
 			return d, framework.Failed(Name, fmt.Errorf("matching volumes: %w", err))
 		}
@@ -326,6 +328,11 @@ func (pl *Plugin) wait(ctx context.Context, claims, provision []*corev1.Persiste
 				chosen[want.UID] = true
 			case chosen[want.UID] && have.Spec.VolumeName == "":
 				return fmt.Errorf("provisioning failed for PVC %q", want.Name)
+			}
+		}
+		for _, want := range left {
+			if have, err := pl.claims.PersistentVolumeClaims(want.Namespace).Get(want.Name); err != nil || have.UID != want.UID {
+				return fmt.Errorf("persistentvolumeclaim %q was deleted", want.Name)
 			}
 		}
 		if len(left) == 0 {
