@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	corelisters "k8s.io/client-go/listers/core/v1"
@@ -33,6 +35,8 @@ import (
 const (
 	byNode = "local-path-node"
 	byUID  = "uid"
+	// byDirectory indexes volumes by their name and by the last element of their path.
+	byDirectory = "local-path-directory"
 )
 
 // Controller provisions and reclaims, node by node.
@@ -58,7 +62,7 @@ func New(cfg controller.Config) (*Controller, error) {
 	c := &Controller{cfg: cfg, claims: claims.GetIndexer(), volumes: volumes.GetIndexer(), nodes: nodes.Lister(), classes: classes.Lister(), told: map[types.UID]string{}}
 	c.loop = controller.NewLoop("local-path-provisioner", 2, cfg.Clock, cfg.Logger, c.reconcile)
 	return c, errors.Join(
-		claims.AddIndexers(cache.Indexers{
+		controller.AddIndexers(claims, cache.Indexers{
 			byNode: func(o any) ([]string, error) {
 				if p, ok := o.(*corev1.PersistentVolumeClaim); ok && asksUs(p) {
 					return []string{p.Annotations[volume.AnnSelectedNode]}, nil
@@ -72,7 +76,7 @@ func New(cfg controller.Config) (*Controller, error) {
 				return nil, nil
 			},
 		}),
-		volumes.AddIndexers(cache.Indexers{byNode: func(o any) ([]string, error) {
+		controller.AddIndexers(volumes, cache.Indexers{byDirectory: directoriesOf, byNode: func(o any) ([]string, error) {
 			if v, ok := o.(*corev1.PersistentVolume); ok && ours(v) {
 				return []string{v.Annotations[localpath.NodeAnnotation]}, nil
 			}
@@ -81,12 +85,20 @@ func New(cfg controller.Config) (*Controller, error) {
 		controller.Watch(c.loop, claims, controller.Handlers[*corev1.PersistentVolumeClaim]{
 			Added:   c.claim,
 			Updated: func(old, p *corev1.PersistentVolumeClaim) { c.claim(old); c.claim(p) },
-			Deleted: func(p *corev1.PersistentVolumeClaim) { c.claim(p); c.forget(p.UID) },
+			Deleted: func(p *corev1.PersistentVolumeClaim) {
+				c.claim(p)
+				c.wakeReporters(localpath.VolumeName(string(p.UID)))
+				c.forget(p.UID)
+			},
 		}),
 		controller.Watch(c.loop, volumes, controller.Handlers[*corev1.PersistentVolume]{
 			Added:   c.volume,
 			Updated: func(_, v *corev1.PersistentVolume) { c.volume(v) },
-			Deleted: func(v *corev1.PersistentVolume) { c.volume(v); c.forget(v.UID) },
+			Deleted: func(v *corev1.PersistentVolume) {
+				c.volume(v)
+				c.wakeReporters(directories(v)...)
+				c.forget(v.UID)
+			},
 		}),
 		controller.Watch(c.loop, nodes.Informer(), controller.Handlers[*corev1.Node]{
 			Added: func(n *corev1.Node) { c.loop.Add(n.Name) },
@@ -133,6 +145,42 @@ func (c *Controller) volume(v *corev1.PersistentVolume) {
 	}
 }
 
+// wakeReporters queues the nodes that report one of the directories. A claim or volume protects
+// its directory whatever its annotations are, so they cannot be relied on to name the node.
+func (c *Controller) wakeReporters(names ...string) {
+	nodes, err := c.nodes.List(labels.Everything())
+	if err != nil {
+		return
+	}
+	for _, n := range nodes {
+		for _, name := range names {
+			if strings.Contains(n.Annotations[localpath.ReportAnnotation], name) {
+				c.loop.Add(n.Name)
+			}
+		}
+	}
+}
+
+// directories returns the directory names that a volume may refer to. An administrator can
+// reuse a retained directory in a volume of their own.
+func directories(v *corev1.PersistentVolume) []string {
+	names := []string{v.Name}
+	if v.Spec.Local != nil {
+		names = append(names, path.Base(v.Spec.Local.Path))
+	}
+	if v.Spec.HostPath != nil {
+		names = append(names, path.Base(v.Spec.HostPath.Path))
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !localpath.Valid(name) })
+}
+
+func directoriesOf(o any) ([]string, error) {
+	if v, ok := o.(*corev1.PersistentVolume); ok {
+		return directories(v), nil
+	}
+	return nil, nil
+}
+
 func (c *Controller) forget(uid types.UID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,6 +198,9 @@ func (c *Controller) reconcile(ctx context.Context, node string) (time.Duration,
 // look gathers what is known of a node.
 func (c *Controller) look(ctx context.Context, node string) (view, error) {
 	v := view{claimed: func(name string) bool {
+		if users, err := c.volumes.ByIndex(byDirectory, name); err != nil || len(users) > 0 {
+			return true
+		}
 		found, err := c.claims.ByIndex(byUID, localpath.ClaimUID(name))
 		return err != nil || len(found) > 0
 	}}
@@ -313,10 +364,10 @@ func (c *Controller) order(ctx context.Context, v view, o localpath.Orders) erro
 		}
 		pv, err := c.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
 		switch {
-		case apierrors.IsNotFound(err): // it went while the node was gone
+		case apierrors.IsNotFound(err) && slices.Contains(v.removed, name): // it went while the node was gone
 		case err != nil:
 			return fmt.Errorf("reading volume: %w", err)
-		case !ours(pv) || pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete || pv.Status.Phase != corev1.VolumeReleased && pv.Status.Phase != corev1.VolumeFailed:
+		case !ours(pv) || !reclaimable(pv):
 			return fmt.Errorf("having the directory of volume %s removed: %w", name, controller.ErrStale)
 		}
 	}

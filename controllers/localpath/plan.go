@@ -28,7 +28,8 @@ type view struct {
 	orders   localpath.Orders
 	waiting  []waiting
 	volumes  []*corev1.PersistentVolume
-	// claimed says whether the claim that a volume is named after is there.
+	// claimed says whether the claim that a volume is named after is there, or a volume
+	// that refers to its directory.
 	claimed func(volume string) bool
 	// removed are volumes whose PersistentVolume went while the node was gone.
 	removed []string
@@ -107,7 +108,8 @@ func plan(v view) actions {
 	// What is a volume's no longer. A directory that holds something goes only if it is known that
 	// its volume was to be reclaimed: volumes may have been retained, or the API restored from a backup.
 	for _, name := range v.removed {
-		if !v.reported || has[name] {
+		retained := slices.ContainsFunc(v.volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == name && !reclaimable(pv) })
+		if !retained && (!v.reported || has[name]) {
 			a.removed = append(a.removed, name)
 		}
 	}
@@ -188,12 +190,12 @@ func reclaim(a *actions, v view, pv *corev1.PersistentVolume, has map[string]boo
 	deletes := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
 	held := slices.Contains(pv.Finalizers, finalizer)
 	switch {
-	case !deletes && held:
+	case held && (!deletes || pv.DeletionTimestamp != nil && pv.Status.Phase == corev1.VolumeAvailable):
 		a.finalize[pv] = slices.DeleteFunc(slices.Clone(pv.Finalizers), func(f string) bool { return f == finalizer })
 	case deletes && !held && pv.DeletionTimestamp == nil:
 		a.finalize[pv] = append(slices.Clone(pv.Finalizers), finalizer)
 	}
-	if !deletes || pv.Status.Phase != corev1.VolumeReleased && pv.Status.Phase != corev1.VolumeFailed {
+	if !reclaimable(pv) {
 		return
 	}
 	switch why := v.report.Failed[pv.Name]; {
@@ -209,4 +211,12 @@ func reclaim(a *actions, v view, pv *corev1.PersistentVolume, has map[string]boo
 	default:
 		a.release = append(a.release, pv)
 	}
+}
+
+// reclaimable reports whether a volume's data is to be deleted. The phase lags behind when an
+// administrator clears the claim reference to reuse the volume.
+func reclaimable(pv *corev1.PersistentVolume) bool {
+	return pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete &&
+		pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != "" &&
+		(pv.Status.Phase == corev1.VolumeReleased || pv.Status.Phase == corev1.VolumeFailed)
 }

@@ -26,6 +26,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/skiff-k8s/skiff/api/localpath"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Config of a node's part.
@@ -112,7 +113,14 @@ func (n *Node) Run(ctx context.Context) error {
 			return errors.Join(n.each(o.Remove, disk.Remove), n.each(o.Prune, disk.Prune))
 		}, disk)
 	})
-	n.loop(ctx, n.make, func(o localpath.Orders) error { return n.each(o.Make, disk.Make) }, disk)
+	n.loop(ctx, n.make, func(o localpath.Orders) error {
+		if len(o.Make) > 0 {
+			// An outdated order can recreate a directory that was just pruned. The report then does
+			// not change, so no event would trigger the removal again.
+			defer poke(n.remove)
+		}
+		return n.each(o.Make, disk.Make)
+	}, disk)
 	return nil
 }
 
@@ -122,7 +130,7 @@ func (n *Node) loop(ctx context.Context, kick chan struct{}, do func(localpath.O
 	wait := least
 	for {
 		var retry <-chan time.Time
-		if err := n.pass(ctx, do, disk); err != nil && ctx.Err() == nil {
+		if err := panics.Call(n.cfg.Logger, "local-path", func() error { return n.pass(ctx, do, disk) }); err != nil && ctx.Err() == nil {
 			n.cfg.Logger.Warn("local-path volumes: it will be tried again", "err", err, "after", wait)
 			retry = n.cfg.Clock.After(wait)
 			wait = min(2*wait, most)
@@ -157,7 +165,7 @@ func (n *Node) pass(ctx context.Context, do func(localpath.Orders) error, disk *
 func (n *Node) each(names []string, do func(string) error) error {
 	var errs []error
 	for _, name := range names {
-		err := do(name)
+		err := panics.Call(n.cfg.Logger, "local-path", func() error { return do(name) })
 		n.mu.Lock()
 		if err != nil {
 			n.failed[name] = err.Error()
