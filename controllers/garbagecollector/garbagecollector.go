@@ -21,10 +21,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/skiff-k8s/skiff/controllers/controller"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
-	workers = 5
+	controllerName = "garbage-collector-controller"
+	workers        = 5
 	// patience is how long Run waits for all kinds to be listed before it works with
 	// those that are: a broken extension API must not stop the collector.
 	patience = 30 * time.Second
@@ -43,45 +45,71 @@ type Controller struct {
 
 	mu    sync.Mutex
 	graph *graph
-	// absent remembers owners that were found not to exist: uids never come back.
-	absent *uidCache
+	// restart stops this collector after a panic that may have damaged the graph.
+	restart context.CancelCauseFunc
 }
 
 // New makes the controller.
 func New(cfg controller.Config) (*Controller, error) {
-	const name = "garbage-collector-controller"
 	if cfg.Metadata == nil || cfg.Discovery == nil {
-		return nil, errors.New(name + ": Metadata and Discovery clients are required")
+		return nil, errors.New(controllerName + ": Metadata and Discovery clients are required")
 	}
-	c := &Controller{cfg: cfg, graph: newGraph(), absent: newUIDCache(1000)}
-	c.look = controller.NewLoop(name, workers, cfg.Clock, cfg.Logger, c.attempt)
-	c.orphans = controller.NewLoop(name, workers, cfg.Clock, cfg.Logger, c.letGo)
-	c.watch = newMonitors(cfg, c.changed, c.gone)
-	return c, nil
+	return &Controller{cfg: cfg}, nil
 }
 
-// Run collects until ctx ends.
+// Run collects until ctx ends. After a panic in its watches it starts over with an empty graph.
 func (c *Controller) Run(ctx context.Context) error {
+	return panics.Restart(ctx, c.cfg.Logger, controllerName, c.run)
+}
+
+func (c *Controller) run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { c.watch.run(ctx) })
+	ctx, c.restart = context.WithCancelCause(ctx)
+	defer c.restart(nil)
+	c.graph = newGraph()
+	c.look = controller.NewLoop(controllerName, workers, c.cfg.Clock, c.cfg.Logger, c.attempt)
+	c.orphans = controller.NewLoop(controllerName, workers, c.cfg.Clock, c.cfg.Logger, c.letGo)
+	c.watch = newMonitors(c.cfg, c.changed, c.gone)
+	wg.Go(func() {
+		defer c.restartOnPanic()
+		c.watch.run(ctx)
+	})
 	c.watch.waitSynced(ctx, patience)
 	orphans := make(chan error, 1)
 	go func() { orphans <- c.orphans.Run(ctx) }()
-	return errors.Join(c.look.Run(ctx), <-orphans)
+	err := errors.Join(c.look.Run(ctx), <-orphans)
+	if cause := context.Cause(ctx); panics.Is(cause) {
+		return cause
+	}
+	return err
+}
+
+func (c *Controller) restartOnPanic() {
+	if value := recover(); value != nil {
+		c.restart(panics.Record(c.cfg.Logger, controllerName, value))
+	}
+}
+
+// locked runs f with the graph locked.
+func (c *Controller) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
 }
 
 func (c *Controller) changed(res resource, o *metav1.PartialObjectMetadata) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.restartOnPanic()
 	c.queue(c.graph.set(res, o))
 }
 
-func (c *Controller) gone(uid types.UID) {
+func (c *Controller) gone(uid types.UID, deleted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.absent.add(uid)
-	c.queue(c.graph.remove(uid))
+	defer c.restartOnPanic()
+	c.queue(c.graph.remove(uid, deleted))
 }
 
 func (c *Controller) queue(w work) {
@@ -107,11 +135,8 @@ func (c *Controller) snapshot(uid types.UID) (n node, ok bool) {
 // attempt looks at one object: should it be deleted, or let finish?
 func (c *Controller) attempt(ctx context.Context, uid types.UID) (time.Duration, error) {
 	n, ok := c.snapshot(uid)
-	if !ok {
+	if !ok || n.virtual {
 		return 0, nil
-	}
-	if n.virtual {
-		return 0, c.verify(ctx, &n)
 	}
 	if n.deleting && !n.foreground {
 		return 0, nil
@@ -119,7 +144,18 @@ func (c *Controller) attempt(ctx context.Context, uid types.UID) (time.Duration,
 	if n.deleting {
 		return 0, c.finishForeground(ctx, &n)
 	}
-	if len(n.owners) == 0 {
+	var again time.Duration
+	settled := true
+	c.locked(func() {
+		for i := range n.owners {
+			st := c.graph.owner(&n, &n.owners[i])
+			settled = settled && st == solid
+			if st == unknown {
+				again = rediscover // no event reports the deletion of an owner that is not watched
+			}
+		}
+	})
+	if settled {
 		return 0, nil
 	}
 	live, err := c.get(ctx, &n)
@@ -127,30 +163,16 @@ func (c *Controller) attempt(ctx context.Context, uid types.UID) (time.Duration,
 		return 0, err
 	}
 	if live == nil {
-		c.gone(uid) // it went before its event came
+		c.gone(uid, true) // it went before its event came
 		return 0, nil
 	}
 	if live.DeletionTimestamp != nil {
 		return 0, nil // its event will come
 	}
-	return 0, c.collect(ctx, &n, live)
-}
-
-// verify finds out whether an owner that nobody has seen exists.
-func (c *Controller) verify(ctx context.Context, n *node) error {
-	exists, err := c.ownerExists(ctx, n.uid, n.claimed)
-	if err != nil {
-		return err
+	if err := c.collect(ctx, &n, live); err != nil {
+		return 0, err
 	}
-	if !exists {
-		// Its dependents are asked one by one: another may name it better.
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if p := c.graph.nodes[n.uid]; p != nil && p.virtual {
-			c.queue(c.graph.remove(n.uid))
-		}
-	}
-	return nil // if it exists, its event will come
+	return again, nil
 }
 
 // collect deletes an object without owners, or takes away references to those gone.
@@ -159,29 +181,21 @@ func (c *Controller) collect(ctx context.Context, n *node, live *metav1.PartialO
 	gone := 0
 	for i := range live.OwnerReferences {
 		r := &live.OwnerReferences[i]
-		c.mu.Lock()
-		st := c.graph.owner(n, r)
-		absent := c.absent.has(r.UID)
-		misfit := c.graph.misfit(n, r)
-		c.mu.Unlock()
-		if misfit {
+		var st standing
+		var misfit bool
+		c.locked(func() { st, misfit = c.graph.owner(n, r), c.graph.misfit(n, r) })
+		if st == unknown {
+			var err error
+			if st, err = c.lookUpOwner(ctx, n, r); err != nil {
+				return err
+			}
+		}
+		if misfit || st == unresolvable {
 			c.refInvalid(n, r)
 		}
-		if st == unknown {
-			exists := false
-			if !absent {
-				var err error
-				exists, err = c.ownerExists(ctx, r.UID, ownerClaim{r.APIVersion, r.Kind, r.Name, n.namespace})
-				if err != nil {
-					return err
-				}
-			}
-			st = dangling
-			if exists {
-				st = solid
-			}
-		}
 		switch st {
+		case unresolvable:
+			return nil // such an object is never collected
 		case solid:
 			keep = append(keep, *r)
 		case waits:
@@ -197,12 +211,12 @@ func (c *Controller) collect(ctx context.Context, n *node, live *metav1.PartialO
 		}
 		return c.patchMeta(ctx, n.res, live, func(m map[string]any) { m["ownerReferences"] = keep })
 	case len(waiting) > 0:
-		c.mu.Lock()
 		dependents, deleting := false, false
-		if p := c.graph.nodes[n.uid]; p != nil {
-			dependents, deleting = c.graph.subtree(p)
-		}
-		c.mu.Unlock()
+		c.locked(func() {
+			if p := c.graph.nodes[n.uid]; p != nil {
+				dependents, deleting = c.graph.subtree(p)
+			}
+		})
 		if !dependents {
 			break
 		}
@@ -242,17 +256,17 @@ func (c *Controller) unblock(ctx context.Context, n *node, live *metav1.PartialO
 
 // finishForeground lets an object go whose blocking dependents are all gone.
 func (c *Controller) finishForeground(ctx context.Context, n *node) error {
-	c.mu.Lock()
 	blockers := 0
-	if p := c.graph.nodes[n.uid]; p != nil {
-		for _, d := range c.graph.blockers(p) {
-			blockers++
-			if !d.deleting {
-				c.look.Add(d.uid)
+	c.locked(func() {
+		if p := c.graph.nodes[n.uid]; p != nil {
+			for _, d := range c.graph.blockers(p) {
+				blockers++
+				if !d.deleting {
+					c.look.Add(d.uid)
+				}
 			}
 		}
-	}
-	c.mu.Unlock()
+	})
 	if blockers > 0 {
 		return nil
 	}
@@ -261,18 +275,18 @@ func (c *Controller) finishForeground(ctx context.Context, n *node) error {
 
 // letGo takes the references to an owner out of its dependents, then lets it go.
 func (c *Controller) letGo(ctx context.Context, uid types.UID) (time.Duration, error) {
-	c.mu.Lock()
 	var owner node
 	var dependents []node
-	if p := c.graph.nodes[uid]; p != nil {
-		owner = *p
-		for d := range p.dependents {
-			if q := c.graph.nodes[d]; q != nil {
-				dependents = append(dependents, *q)
+	c.locked(func() {
+		if p := c.graph.nodes[uid]; p != nil {
+			owner = *p
+			for d := range p.dependents {
+				if q := c.graph.nodes[d]; q != nil {
+					dependents = append(dependents, *q)
+				}
 			}
 		}
-	}
-	c.mu.Unlock()
+	})
 	if owner.uid == "" || !owner.deleting || !owner.orphan {
 		return 0, nil
 	}
@@ -329,6 +343,6 @@ func (c *Controller) removeFinalizer(ctx context.Context, n *node, finalizer str
 
 // refInvalid tells about a reference that can name nothing.
 func (c *Controller) refInvalid(n *node, r *metav1.OwnerReference) {
-	c.cfg.Events.Eventf(&corev1.ObjectReference{Namespace: n.namespace, Name: n.name, UID: n.uid}, corev1.EventTypeWarning,
+	c.cfg.Events.Eventf(&corev1.ObjectReference{APIVersion: n.res.gvr.GroupVersion().String(), Kind: n.res.kind, Namespace: n.namespace, Name: n.name, UID: n.uid}, corev1.EventTypeWarning,
 		"OwnerRefInvalidNamespace", "ownerRef [%s/%s, name: %s, uid: %s] does not exist in namespace %q", r.APIVersion, r.Kind, r.Name, r.UID, n.namespace)
 }

@@ -12,6 +12,7 @@ import (
 type resource struct {
 	gvr        schema.GroupVersionResource
 	namespaced bool
+	kind       string
 }
 
 // node is what the graph knows of an object: as little as decides its deletion.
@@ -27,12 +28,8 @@ type node struct {
 	orphan     bool // … with the finalizer orphan: dependents are to be let go
 	// virtual nodes were named as owners and not seen yet. They may not exist.
 	virtual bool
-	claimed ownerClaim // how dependents name a virtual one
-}
-
-// ownerClaim is an owner as a dependent names it.
-type ownerClaim struct {
-	apiVersion, kind, name, namespace string
+	// deleted is set on a virtual node whose deletion was observed.
+	deleted bool
 }
 
 // graph is all objects and who owns whom. Pure: events go in, uids to look at come out.
@@ -60,7 +57,7 @@ func (g *graph) set(res resource, o *metav1.PartialObjectMetadata) (w work) {
 		wasForeground, wasOrphan = n.foreground && n.deleting, n.orphan && n.deleting
 	}
 	old, wasVirtual := n.owners, n.virtual
-	n.virtual = false
+	n.virtual, n.deleted = false, false
 	n.res, n.namespace, n.name = res, o.Namespace, o.Name
 	n.owners = slices.Clone(o.OwnerReferences)
 	n.deleting = o.DeletionTimestamp != nil
@@ -75,11 +72,16 @@ func (g *graph) set(res resource, o *metav1.PartialObjectMetadata) (w work) {
 		now := ownerRef(n.owners, r.UID)
 		if now == nil {
 			g.unlink(n, r.UID)
+		} else if now.APIVersion != r.APIVersion || now.Kind != r.Kind || now.Name != r.Name {
+			w.look = append(w.look, n.uid)
 		}
 		// An owner that waits for us need wait no longer.
 		if (now == nil || blocks(r) && !blocks(now)) && g.waiting(r.UID) {
 			w.look = append(w.look, r.UID)
 		}
+	}
+	if slices.ContainsFunc(old, func(r metav1.OwnerReference) bool { return ownerRef(n.owners, r.UID) == nil }) {
+		w.look = append(w.look, n.uid) // the remaining owners may all be gone
 	}
 	if wasVirtual {
 		for d := range n.dependents {
@@ -129,10 +131,8 @@ func (w *work) add(v work) {
 func (g *graph) link(n *node, r *metav1.OwnerReference) (w work) {
 	owner := g.nodes[r.UID]
 	if owner == nil {
-		owner = &node{uid: r.UID, name: r.Name, namespace: n.namespace, virtual: true,
-			claimed: ownerClaim{r.APIVersion, r.Kind, r.Name, n.namespace}}
+		owner = &node{uid: r.UID, virtual: true}
 		g.nodes[r.UID] = owner
-		w.look = append(w.look, r.UID) // does it exist?
 	}
 	if owner.dependents == nil {
 		owner.dependents = map[types.UID]struct{}{}
@@ -142,7 +142,9 @@ func (g *graph) link(n *node, r *metav1.OwnerReference) (w work) {
 	}
 	owner.dependents[n.uid] = struct{}{}
 	switch {
-	case !owner.virtual && !fits(owner, n):
+	case owner.virtual:
+		w.look = append(w.look, n.uid) // does the owner exist where n says?
+	case !fits(owner, n):
 		w.look = append(w.look, n.uid) // names an owner in another namespace
 	case owner.deleting && owner.foreground:
 		w.look = append(w.look, n.uid)
@@ -171,13 +173,16 @@ func (g *graph) waiting(uid types.UID) bool {
 }
 
 // remove applies an object's end. Its dependents and those that waited for it are to be
-// looked at.
-func (g *graph) remove(uid types.UID) (w work) {
+// looked at. Without deleted, the object is merely no longer watched and may still exist.
+func (g *graph) remove(uid types.UID, deleted bool) (w work) {
 	n := g.nodes[uid]
 	if n == nil {
 		return w
 	}
 	delete(g.nodes, uid)
+	if len(n.dependents) > 0 {
+		g.nodes[uid] = &node{uid: uid, namespace: n.namespace, dependents: n.dependents, virtual: true, deleted: deleted || n.deleted}
+	}
 	for i := range n.owners {
 		g.unlink(n, n.owners[i].UID)
 		if g.waiting(n.owners[i].UID) {
@@ -194,19 +199,22 @@ func (g *graph) remove(uid types.UID) (w work) {
 type standing int
 
 const (
-	solid    standing = iota // exists
-	dangling                 // does not
-	waits                    // is being deleted in the foreground
-	unknown                  // is to be asked about
+	solid        standing = iota // exists
+	dangling                     // does not
+	waits                        // is being deleted in the foreground
+	unknown                      // is to be asked about
+	unresolvable                 // is namespaced, while the dependent is cluster-scoped
 )
 
 // owner tells how an owner of n stands by what the graph knows.
 func (g *graph) owner(n *node, r *metav1.OwnerReference) standing {
 	o := g.nodes[r.UID]
 	switch {
-	case o == nil || o.virtual:
+	case o == nil || o.virtual && !o.deleted:
 		return unknown
-	case !fits(o, n):
+	case n.namespace == "" && o.namespace != "":
+		return unresolvable
+	case o.deleted || !fits(o, n):
 		return dangling
 	case o.deleting && o.foreground:
 		return waits
@@ -225,7 +233,7 @@ func (g *graph) blockers(n *node) []*node {
 	var out []*node
 	for uid := range n.dependents {
 		d := g.nodes[uid]
-		if d == nil {
+		if d == nil || !fits(n, d) {
 			continue
 		}
 		if r := ownerRef(d.owners, n.uid); r != nil && blocks(r) {

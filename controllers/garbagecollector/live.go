@@ -3,6 +3,7 @@ package garbagecollector
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -25,7 +26,7 @@ func (c *Controller) client(res resource, namespace string) metadata.ResourceInt
 func (c *Controller) get(ctx context.Context, n *node) (*metav1.PartialObjectMetadata, error) {
 	live, err := c.client(n.res, n.namespace).Get(ctx, n.name, metav1.GetOptions{})
 	switch {
-	case apierrors.IsNotFound(err):
+	case objectNotFound(err, n.name):
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("reading %s %s/%s: %w", n.res.gvr.Resource, n.namespace, n.name, err)
@@ -62,29 +63,34 @@ func (c *Controller) withLive(ctx context.Context, known []node, owner types.UID
 	return known, nil
 }
 
-// ownerExists asks the API server about an owner by the name that a dependent gives it.
-func (c *Controller) ownerExists(ctx context.Context, uid types.UID, o ownerClaim) (bool, error) {
-	gv, err := schema.ParseGroupVersion(o.apiVersion)
-	if err != nil {
-		return false, fmt.Errorf("owner reference %s %s: %w", o.kind, o.name, err)
-	}
-	res, ok := c.watch.resourceOf(gv.WithKind(o.kind))
+// objectNotFound distinguishes a missing object from a resource that is not being served. Both
+// give a 404, but the objects of such a resource still exist.
+func objectNotFound(err error, name string) bool {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	return ok && apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err) &&
+		status.ErrStatus.Details != nil && status.ErrStatus.Details.Name == name
+}
+
+// lookUpOwner asks the API server about an owner by the name that a dependent gives it.
+func (c *Controller) lookUpOwner(ctx context.Context, n *node, r *metav1.OwnerReference) (standing, error) {
+	gvk := schema.FromAPIVersionAndKind(r.APIVersion, r.Kind)
+	res, ok := c.watch.resourceOf(gvk)
 	if !ok {
 		// Its kind is not served, or not yet known here: nothing can be said about it.
 		c.watch.look()
-		return false, fmt.Errorf("owner %s %s of kind %s: the kind is not served", o.name, uid, gv.WithKind(o.kind))
+		return unknown, fmt.Errorf("owner %s %s of kind %s: the kind is not served", r.Name, r.UID, gvk)
 	}
-	if res.namespaced && o.namespace == "" {
-		return false, nil // an object of the cluster cannot be owned by one of a namespace
+	if res.namespaced && n.namespace == "" {
+		return unresolvable, nil
 	}
-	live, err := c.client(res, o.namespace).Get(ctx, o.name, metav1.GetOptions{})
+	live, err := c.client(res, n.namespace).Get(ctx, r.Name, metav1.GetOptions{})
 	switch {
-	case apierrors.IsNotFound(err):
-		return false, nil
+	case objectNotFound(err, r.Name), err == nil && live.UID != r.UID:
+		return dangling, nil
 	case err != nil:
-		return false, fmt.Errorf("reading owner %s %s/%s: %w", res.gvr.Resource, o.namespace, o.name, err)
+		return unknown, fmt.Errorf("reading owner %s %s/%s: %w", res.gvr.Resource, n.namespace, r.Name, err)
 	}
-	return live.UID == uid, nil
+	return solid, nil
 }
 
 func (c *Controller) delete(ctx context.Context, n *node, live *metav1.PartialObjectMetadata, policy metav1.DeletionPropagation) error {
@@ -114,29 +120,3 @@ func (c *Controller) patchMeta(ctx context.Context, res resource, live *metav1.P
 	}
 	return fmt.Errorf("patching %s %s/%s: %w", res.gvr.Resource, live.Namespace, live.Name, err)
 }
-
-// uidCache remembers the last uids put into it.
-type uidCache struct {
-	size int
-	ring []types.UID
-	next int
-	set  map[types.UID]struct{}
-}
-
-func newUIDCache(size int) *uidCache { return &uidCache{size: size, set: map[types.UID]struct{}{}} }
-
-func (u *uidCache) add(uid types.UID) {
-	if u.has(uid) {
-		return
-	}
-	if len(u.ring) < u.size {
-		u.ring = append(u.ring, uid)
-	} else {
-		delete(u.set, u.ring[u.next])
-		u.ring[u.next] = uid
-		u.next = (u.next + 1) % u.size
-	}
-	u.set[uid] = struct{}{}
-}
-
-func (u *uidCache) has(uid types.UID) bool { _, ok := u.set[uid]; return ok }

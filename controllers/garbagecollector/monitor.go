@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/skiff-k8s/skiff/controllers/controller"
@@ -37,14 +38,14 @@ type monitors struct {
 	cfg     controller.Config
 	logger  *slog.Logger
 	changed func(resource, *metav1.PartialObjectMetadata)
-	gone    func(types.UID)
+	gone    func(uid types.UID, deleted bool)
 	refresh chan struct{}
 	began   chan struct{} // closed after the first discovery
-
-	wg      sync.WaitGroup
 	mu      sync.Mutex
 	kinds   map[schema.GroupVersionKind]resource
 	running map[schema.GroupVersionResource]*monitor
+	// defined holds the names of the CustomResourceDefinitions that were seen.
+	defined map[string]bool
 }
 
 // monitor is one kind's watch.
@@ -60,11 +61,12 @@ type monitor struct {
 	uids map[string]types.UID // by namespace/name, what the graph was told of
 }
 
-func newMonitors(cfg controller.Config, changed func(resource, *metav1.PartialObjectMetadata), gone func(types.UID)) *monitors {
+func newMonitors(cfg controller.Config, changed func(resource, *metav1.PartialObjectMetadata), gone func(uid types.UID, deleted bool)) *monitors {
 	return &monitors{
 		cfg: cfg, logger: cfg.Logger.With("controller", "garbage-collector-controller"), changed: changed, gone: gone,
 		refresh: make(chan struct{}, 1), began: make(chan struct{}),
 		kinds: map[schema.GroupVersionKind]resource{}, running: map[schema.GroupVersionResource]*monitor{},
+		defined: map[string]bool{},
 	}
 }
 
@@ -78,6 +80,7 @@ func (m *monitors) resourceOf(gvk schema.GroupVersionKind) (resource, bool) {
 
 // run keeps the watches in step with discovery until ctx ends and all have stopped.
 func (m *monitors) run(ctx context.Context) {
+	defer m.stopAll()
 	first := true
 	var due []time.Time
 	for {
@@ -99,7 +102,6 @@ func (m *monitors) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			timer.Stop()
-			m.stopAll()
 			return
 		case <-timer.C():
 		case <-m.refresh:
@@ -123,7 +125,6 @@ func (m *monitors) stopAll() {
 	for _, w := range all {
 		<-w.done
 	}
-	m.wg.Wait()
 }
 
 // waitSynced waits for the first lists of all kinds.
@@ -176,7 +177,7 @@ func (m *monitors) sync(ctx context.Context) error {
 			continue
 		}
 		for _, r := range l.APIResources {
-			res := resource{schema.GroupVersionResource{Group: cmp.Or(r.Group, gv.Group), Version: cmp.Or(r.Version, gv.Version), Resource: r.Name}, r.Namespaced}
+			res := resource{schema.GroupVersionResource{Group: cmp.Or(r.Group, gv.Group), Version: cmp.Or(r.Version, gv.Version), Resource: r.Name}, r.Namespaced, r.Kind}
 			gr := res.gvr.GroupResource()
 			if !has(r.Verbs, "get") || strings.Contains(r.Name, "/") {
 				continue
@@ -190,22 +191,12 @@ func (m *monitors) sync(ctx context.Context) error {
 			}
 		}
 	}
+	for _, w := range m.obsolete(want, err) {
+		m.retire(ctx, w)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.running == nil {
-		return nil
-	}
 	m.kinds = kinds
-	for gvr, w := range m.running {
-		if res, ok := want[gvr.GroupResource()]; (ok && res.gvr != gvr) || (!ok && err == nil) {
-			w.stop()
-			delete(m.running, gvr)
-			// The objects of a kind that is gone are gone, too.
-			if !ok {
-				m.wg.Go(w.forgetAll)
-			}
-		}
-	}
 	for _, res := range want {
 		if m.running[res.gvr] == nil {
 			m.running[res.gvr] = m.start(ctx, res)
@@ -256,8 +247,9 @@ func (w *monitor) Add(o any) error {
 	w.uids[keyOf(obj)] = obj.UID
 	w.mu.Unlock()
 	if was != "" && was != obj.UID {
-		w.parent.gone(was)
+		w.parent.gone(was, true)
 	}
+	w.noteDefinition(obj.Name)
 	w.parent.changed(w.res, obj)
 	w.hint()
 	return nil
@@ -275,7 +267,7 @@ func (w *monitor) Delete(o any) error {
 	w.mu.Lock()
 	delete(w.uids, keyOf(obj))
 	w.mu.Unlock()
-	w.parent.gone(obj.UID)
+	w.parent.gone(obj.UID, true)
 	w.hint()
 	return nil
 }
@@ -290,6 +282,7 @@ func (w *monitor) Replace(list []any, _ string) error {
 			return fmt.Errorf("unexpected %T in a metadata list", o)
 		}
 		seen[keyOf(obj)] = obj.UID
+		w.noteDefinition(obj.Name)
 	}
 	w.mu.Lock()
 	for key, uid := range w.uids {
@@ -303,7 +296,7 @@ func (w *monitor) Replace(list []any, _ string) error {
 		w.parent.changed(w.res, o.(*metav1.PartialObjectMetadata))
 	}
 	for _, uid := range dropped {
-		w.parent.gone(uid)
+		w.parent.gone(uid, true)
 	}
 	w.once.Do(func() { close(w.synced) })
 	if len(list) > 0 {
@@ -330,11 +323,48 @@ func (m *monitors) look() {
 	}
 }
 
-func (w *monitor) forgetAll() {
+// noteDefinition remembers which resources are custom ones.
+func (w *monitor) noteDefinition(name string) {
+	if w.res.gvr.GroupResource() != crds {
+		return
+	}
+	w.parent.mu.Lock()
+	defer w.parent.mu.Unlock()
+	w.parent.defined[name] = true
+}
+
+// obsolete removes and returns the watches of resources that are no longer served in that version.
+func (m *monitors) obsolete(want map[schema.GroupResource]resource, discoveryErr error) []*monitor {
+	failed, partial := discovery.GroupDiscoveryFailedErrorGroups(discoveryErr)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var out []*monitor
+	for gvr, w := range m.running {
+		res, served := want[gvr.GroupResource()]
+		uncertain := discoveryErr != nil && (!partial || failed[gvr.GroupVersion()] != nil)
+		if served && res != w.res || !served && !uncertain {
+			delete(m.running, gvr)
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// retire stops a watch. Its objects count as deleted only if their CustomResourceDefinition was
+// deleted: they outlive a version that is turned off and an APIService that is removed.
+func (m *monitors) retire(ctx context.Context, w *monitor) {
+	w.stop()
 	<-w.done
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	name := w.res.gvr.GroupResource().String()
+	_, err := m.cfg.Metadata.Resource(crds.WithVersion("v1")).Get(ctx, name, metav1.GetOptions{})
+	undefined := objectNotFound(err, name)
+	m.mu.Lock()
+	deleted := undefined && m.defined[name]
+	if deleted {
+		delete(m.defined, name)
+	}
+	m.mu.Unlock()
 	for _, uid := range w.uids {
-		w.parent.gone(uid)
+		m.gone(uid, deleted)
 	}
 }
