@@ -52,7 +52,7 @@ func parse(s *corev1.Secret) (token, bool) {
 	}
 	if e := string(s.Data["expiration"]); e != "" {
 		at, err := time.Parse(time.RFC3339, e)
-		if err != nil {
+		if err != nil || at.IsZero() {
 			at = time.Unix(1, 0) // nonsense has expired, as upstream has it
 		}
 		t.expires = at

@@ -20,22 +20,24 @@ import (
 
 	"github.com/skiff-k8s/skiff/controllers/controller"
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 var gvk = batchv1.SchemeGroupVersion.WithKind("CronJob")
 
 // Controller reconciles CronJobs.
 type Controller struct {
-	cfg   controller.Config
-	loop  *controller.Loop[controller.Key]
-	crons batchlisters.CronJobLister
-	jobs  ownership.Index[*batchv1.Job]
+	cfg    controller.Config
+	loop   *controller.Loop[controller.Key]
+	crons  batchlisters.CronJobLister
+	jobs   ownership.Index[*batchv1.Job]
+	writes *controller.Writes[controller.Key]
 }
 
 // New makes the controller.
 func New(cfg controller.Config) (*Controller, error) {
 	batch := cfg.Informers.Batch().V1()
-	c := &Controller{cfg: cfg, crons: batch.CronJobs().Lister()}
+	c := &Controller{cfg: cfg, crons: batch.CronJobs().Lister(), writes: controller.NewWrites[controller.Key](cfg.Clock)}
 	c.loop = controller.NewLoop("cronjob-controller", 5, cfg.Clock, cfg.Logger, c.reconcile)
 	var err error
 	c.jobs, err = ownership.NewIndex[*batchv1.Job](batch.Jobs().Informer())
@@ -64,19 +66,26 @@ func finished(j *batchv1.Job) batchv1.JobConditionType {
 func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Duration, error) {
 	cached, err := c.crons.CronJobs(key.Namespace).Get(key.Name)
 	if apierrors.IsNotFound(err) {
+		c.writes.Forget(key)
 		return 0, nil
 	}
 	if err != nil {
 		return 0, fmt.Errorf("reading CronJob: %w", err)
 	}
+	if c.writes.Behind(key, cached) {
+		return 0, nil
+	}
 	cj := cached.DeepCopy()
-	jobs := c.jobs.OwnedBy(cj.UID)
+	jobs := c.jobs.Dependents(cj)
 	errs := []error{c.cleanUp(ctx, cj, jobs)}
 	c.account(ctx, cj, jobs)
 	again, err := c.schedule(ctx, cj, jobs)
 	errs = append(errs, err)
+	c.reportUnexpected(ctx, cj, jobs)
 	if !equality.Semantic.DeepEqual(cached.Status, cj.Status) {
-		if _, err := c.cfg.Client.BatchV1().CronJobs(key.Namespace).UpdateStatus(ctx, cj, metav1.UpdateOptions{}); err != nil && !apierrors.IsNotFound(err) {
+		if written, err := c.cfg.Client.BatchV1().CronJobs(key.Namespace).UpdateStatus(ctx, cj, metav1.UpdateOptions{}); err == nil {
+			c.writes.Note(key, written)
+		} else if !apierrors.IsNotFound(err) {
 			errs = append(errs, fmt.Errorf("updating status: %w", err))
 		}
 	}
@@ -96,10 +105,7 @@ func (c *Controller) account(ctx context.Context, cj *batchv1.CronJob, jobs []*b
 		have[string(j.UID)] = true
 		listed := slices.ContainsFunc(cj.Status.Active, func(r corev1.ObjectReference) bool { return r.UID == j.UID })
 		end := finished(j)
-		switch {
-		case !listed && end == "":
-			c.cfg.Events.Eventf(cj, corev1.EventTypeWarning, "UnexpectedJob", "Saw a job that the controller did not create or forgot: %s", j.Name)
-		case listed && end != "":
+		if listed && end != "" {
 			drop(cj, func(r corev1.ObjectReference) bool { return r.UID == j.UID })
 			c.cfg.Events.Eventf(cj, corev1.EventTypeNormal, "SawCompletedJob", "Saw completed job: %s, condition: %v", j.Name, end)
 		}
@@ -113,9 +119,23 @@ func (c *Controller) account(ctx context.Context, cj *batchv1.CronJob, jobs []*b
 		}
 		// The cache may not show it yet.
 		j, err := c.cfg.Client.BatchV1().Jobs(cj.Namespace).Get(ctx, r.Name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) || err == nil && j.UID != r.UID {
+		if apierrors.IsNotFound(err) || err == nil && (j.UID != r.UID || !metav1.IsControlledBy(j, cj)) {
 			c.cfg.Events.Eventf(cj, corev1.EventTypeNormal, "MissingJob", "Active job went missing: %v", r.Name)
 			drop(cj, func(x corev1.ObjectReference) bool { return x.UID == r.UID })
+		}
+	}
+}
+
+// reportUnexpected warns about running Jobs that status.active does not list.
+func (c *Controller) reportUnexpected(ctx context.Context, cj *batchv1.CronJob, jobs []*batchv1.Job) {
+	for _, j := range jobs {
+		if finished(j) != "" || slices.ContainsFunc(cj.Status.Active, func(r corev1.ObjectReference) bool { return r.UID == j.UID }) {
+			continue
+		}
+		// The cache may still hold a Job that was just replaced.
+		live, err := c.cfg.Client.BatchV1().Jobs(j.Namespace).Get(ctx, j.Name, metav1.GetOptions{})
+		if err == nil && live.UID == j.UID && live.DeletionTimestamp == nil {
+			c.cfg.Events.Eventf(cj, corev1.EventTypeWarning, "UnexpectedJob", "Saw a job that the controller did not create or forgot: %s", j.Name)
 		}
 	}
 }
@@ -139,7 +159,7 @@ func (c *Controller) schedule(ctx context.Context, cj *batchv1.CronJob, jobs []*
 	if at.IsZero() {
 		return again, nil
 	}
-	if d := cj.Spec.StartingDeadlineSeconds; d != nil && at.Add(time.Duration(*d)*time.Second).Before(now) {
+	if d := cj.Spec.StartingDeadlineSeconds; d != nil && at.Add(saturate.Seconds(*d)).Before(now) {
 		c.cfg.Events.Eventf(cj, corev1.EventTypeWarning, "MissSchedule", "Missed scheduled time to start a job: %s", at.UTC().Format(time.RFC1123Z))
 		return again, nil
 	}
@@ -156,11 +176,11 @@ func (c *Controller) schedule(ctx context.Context, cj *batchv1.CronJob, jobs []*
 		c.cfg.Events.Eventf(cj, corev1.EventTypeNormal, "JobAlreadyActive", "Not starting job because prior execution is running and concurrency policy is Forbid")
 		return again, nil
 	case cj.Spec.ConcurrencyPolicy == batchv1.ReplaceConcurrent:
-		for _, j := range jobs {
-			if finished(j) == "" {
-				if err := c.delete(ctx, cj, j); err != nil {
-					return 0, err
-				}
+		// Only scheduled runs are replaced, not those from "kubectl create job --from".
+		for _, r := range slices.Clone(cj.Status.Active) {
+			j := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: cj.Namespace, Name: r.Name, UID: r.UID}}
+			if err := c.delete(ctx, cj, j); err != nil {
+				return again, err
 			}
 		}
 	}
@@ -233,7 +253,7 @@ func (c *Controller) delete(ctx context.Context, cj *batchv1.CronJob, j *batchv1
 func (c *Controller) cleanUp(ctx context.Context, cj *batchv1.CronJob, jobs []*batchv1.Job) error {
 	var errs []error
 	for end, limit := range map[batchv1.JobConditionType]*int32{batchv1.JobComplete: cj.Spec.SuccessfulJobsHistoryLimit, batchv1.JobFailed: cj.Spec.FailedJobsHistoryLimit} {
-		if limit == nil {
+		if limit == nil || *limit < 0 {
 			continue
 		}
 		var old []*batchv1.Job

@@ -2,11 +2,14 @@ package cronjob
 
 import (
 	"fmt"
+	"sort"
 	"strings"
 	"time"
 
 	"github.com/robfig/cron/v3"
 	batchv1 "k8s.io/api/batch/v1"
+
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // parse reads a schedule in its time zone, which is the process's when none is named.
@@ -17,6 +20,9 @@ func parse(c *batchv1.CronJob) (cron.Schedule, error) {
 			return nil, fmt.Errorf("time zone %q is unknown: %w", *c.Spec.TimeZone, err)
 		}
 		spec = fmt.Sprintf("TZ=%s %s", *c.Spec.TimeZone, spec)
+	}
+	if strings.Contains(spec, "TZ=") && !strings.Contains(spec, " ") { // the parser would panic
+		return nil, fmt.Errorf("schedule %q has only a time zone", c.Spec.Schedule)
 	}
 	s, err := cron.ParseStandard(spec)
 	if err != nil {
@@ -33,9 +39,12 @@ func due(c *batchv1.CronJob, s cron.Schedule, now time.Time) (last time.Time, mi
 		from = c.Status.LastScheduleTime.Time
 	}
 	if d := c.Spec.StartingDeadlineSeconds; d != nil {
-		if earliest := now.Add(-time.Duration(*d) * time.Second); earliest.After(from) {
+		if earliest := now.Add(-saturate.Seconds(*d)); earliest.After(from) {
 			from = earliest
 		}
+	}
+	if earliest := now.AddDate(-lookbackYears, 0, 0); earliest.After(from) {
+		from = earliest
 	}
 	first := s.Next(from)
 	if first.IsZero() || first.After(now) {
@@ -45,23 +54,25 @@ func due(c *batchv1.CronJob, s cron.Schedule, now time.Time) (last time.Time, mi
 	if second.IsZero() || second.After(now) {
 		return first, 1
 	}
-	// Jump near the end by the interval of the first two, then walk.
+	// The interval of the first two gives an estimate of the count.
 	interval := second.Sub(first)
 	if interval < time.Second {
 		return first, manyMissed
 	}
 	missed = int(now.Sub(first)/interval) + 1
-	at := first
-	if jump := now.Sub(first)/interval - 1; jump > 0 {
-		at = s.Next(first.Add(jump*interval - time.Nanosecond))
+	if _, even := s.(cron.ConstantDelaySchedule); even {
+		return first.Add(time.Duration(missed-1) * interval), missed
 	}
-	last = first
-	for !at.IsZero() && !at.After(now) {
-		last = at
-		at = s.Next(at)
-	}
-	return last, missed
+	// The latest start time is the first second that has no later one up to now.
+	seconds := sort.Search(int(now.Sub(first)/time.Second), func(i int) bool {
+		at := s.Next(first.Add(time.Duration(i) * time.Second))
+		return at.IsZero() || at.After(now)
+	})
+	return first.Add(time.Duration(seconds) * time.Second), missed
 }
+
+// lookbackYears bounds the search for a missed start. It covers a schedule for February 29.
+const lookbackYears = 5
 
 // manyMissed is what deserves a warning: most likely the clock jumped.
 const manyMissed = 101

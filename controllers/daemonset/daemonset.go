@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -175,6 +176,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	set, err := c.sets.DaemonSets(key.Namespace).Get(key.Name)
 	if apierrors.IsNotFound(err) {
 		c.expect.Forget(key)
+		c.writes.Forget(key)
 		return 0, nil
 	}
 	if err != nil {
@@ -207,7 +209,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	}
 	met := c.expect.Met(key)
 	claim := ownership.Claim[*corev1.Pod]{Owner: set, Kind: gvk, Selector: sel, Live: live, Patch: c.control.Patch}
-	pods, err := claim.All(ctx, append(c.pods.OwnedBy(set.UID), c.pods.Orphans(set.Namespace)...))
+	pods, err := claim.All(ctx, append(c.pods.Dependents(set), c.pods.Orphans(set.Namespace)...))
 	if err != nil {
 		return 0, err
 	}
@@ -238,7 +240,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 			c.writes.Note(key, written)
 		}
 	}
-	return again, errors.Join(actErr, c.truncate(ctx, set, s, revisions, current))
+	return c.expect.Recheck(key, again), errors.Join(actErr, c.truncate(ctx, set, s, revisions, current))
 }
 
 // revision finds or makes the ControllerRevision of the set's template; nil after a
@@ -254,7 +256,7 @@ func (c *Controller) revision(ctx context.Context, set *appsv1.DaemonSet, all []
 		l[k] = v
 	}
 	l[appsv1.ControllerRevisionHashLabelKey] = hash
-	want := history.New(set, gvk, set.Name+"-"+hash, l, data, history.Next(all))
+	want := history.New(set, gvk, history.Name(set.Name, hash), l, data, history.Next(all))
 	r, err := c.history.Ensure(ctx, all, want)
 	if errors.Is(err, history.ErrCollision) {
 		next := set.DeepCopy()
@@ -285,12 +287,10 @@ func (c *Controller) retryIn(set types.UID, node string) time.Duration {
 
 func (c *Controller) act(ctx context.Context, key controller.Key, s state, p plan) error {
 	c.mu.Lock()
+	maps.DeleteFunc(c.retries, func(_ retryKey, r retry) bool { return s.now.Sub(r.until) > 2*maxRetry })
 	for _, n := range p.failed {
 		k := retryKey{s.set.UID, n}
 		r := c.retries[k]
-		if s.now.Sub(r.until) > 2*maxRetry {
-			r.wait = 0
-		}
 		r.wait = min(max(minRetry, 2*r.wait), maxRetry)
 		r.until = s.now.Add(r.wait)
 		c.retries[k] = r

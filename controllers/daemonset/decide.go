@@ -12,6 +12,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/api/podfit"
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 const metadataName = "metadata.name"
@@ -141,11 +142,7 @@ func (s state) sorted() *view {
 	}
 	if ru := s.set.Spec.UpdateStrategy.RollingUpdate; s.set.Spec.UpdateStrategy.Type == appsv1.RollingUpdateDaemonSetStrategyType && ru != nil {
 		scaled := func(i *intstr.IntOrString) int {
-			n, err := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(i, intstr.FromInt32(0)), v.bounds.desired, true)
-			if err != nil { // validation admits no such value
-				return 0
-			}
-			return n
+			return int(saturate.Scaled(i, int32(v.bounds.desired), true))
 		}
 		v.bounds.surge, v.bounds.unavailable = scaled(ru.MaxSurge), scaled(ru.MaxUnavailable)
 	}
@@ -166,7 +163,7 @@ func decide(s state) plan {
 		known[n.Name] = true
 	}
 	for node, pods := range v.byNode { // pending for nodes that are gone
-		if !known[node] {
+		if node != "" && !known[node] {
 			for _, p := range pods {
 				if p.Spec.NodeName == "" && p.DeletionTimestamp == nil {
 					v.plan.remove = append(v.plan.remove, p)

@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 var gvk = appsv1.SchemeGroupVersion.WithKind("Deployment")
@@ -161,7 +162,7 @@ func (r *pass) rollingStep() {
 	}
 	var total int32
 	for _, rs := range r.sets {
-		total += size(rs)
+		total = saturate.Add32(total, size(rs))
 	}
 	now := size(r.current)
 	want := min(now, replicas(d)) // too large: shrink
@@ -221,7 +222,7 @@ func (r *pass) create() {
 	}
 	var total int32
 	for _, rs := range r.old {
-		total += size(rs)
+		total = saturate.Add32(total, size(rs))
 	}
 	r.created = &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{
@@ -322,7 +323,7 @@ func (p *plan) set(r *pass, rs *appsv1.ReplicaSet) {
 // surplus are empty old sets beyond revisionHistoryLimit, lowest revisions first.
 func (r *pass) surplus() []*appsv1.ReplicaSet {
 	limit := r.deployment.Spec.RevisionHistoryLimit
-	if limit == nil || *limit == math.MaxInt32 {
+	if limit == nil || *limit < 0 || *limit == math.MaxInt32 {
 		return nil
 	}
 	alive := slices.DeleteFunc(slices.Clone(r.old), func(rs *appsv1.ReplicaSet) bool { return rs.DeletionTimestamp != nil })

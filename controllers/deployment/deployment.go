@@ -50,7 +50,11 @@ func New(cfg controller.Config) (*Controller, error) {
 	return c, errors.Join(err1, err2,
 		controller.Watch(c.loop, deployments.Informer(), controller.Enqueue[*appsv1.Deployment](c.loop)),
 		controller.Watch(c.loop, sets, controller.Handlers[*appsv1.ReplicaSet]{
-			Added: c.setChanged, Deleted: c.setChanged,
+			Added: c.setChanged,
+			Deleted: func(rs *appsv1.ReplicaSet) {
+				c.resize.Forget(controller.KeyOf(rs))
+				c.setChanged(rs)
+			},
 			Updated: func(old, rs *appsv1.ReplicaSet) {
 				if metav1.GetControllerOfNoCopy(old) != nil {
 					c.setChanged(old)
@@ -159,11 +163,11 @@ func (c *Controller) claim(ctx context.Context, d *appsv1.Deployment) ([]*appsv1
 			return err
 		},
 	}
-	return claim.All(ctx, append(c.sets.OwnedBy(d.UID), c.sets.Orphans(d.Namespace)...))
+	return claim.All(ctx, append(c.sets.Dependents(d), c.sets.Orphans(d.Namespace)...))
 }
 
 func (c *Controller) running(rs *appsv1.ReplicaSet) bool {
-	for _, p := range c.pods.OwnedBy(rs.UID) {
+	for _, p := range c.pods.Dependents(rs) {
 		if !ownership.Ended(p) {
 			return true
 		}

@@ -74,8 +74,7 @@ func annotate(d *appsv1.Deployment, rs *appsv1.ReplicaSet, revision int64) {
 	}
 	joined := strings.Join(history, ",")
 	for len(joined) > maxHistory && len(history) > 1 {
-		history = history[1:]
-		joined = strings.Join(history, ",")
+		joined, history = joined[len(history[0])+1:], history[1:]
 	}
 	if len(joined) <= maxHistory {
 		rs.Annotations[RevisionHistoryAnnotation] = joined

@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 func replicas(d *appsv1.Deployment) int32 {
@@ -37,18 +38,11 @@ func fences(d *appsv1.Deployment) (surge, unavailable int32) {
 	if ru == nil {
 		ru = &appsv1.RollingUpdateDeployment{}
 	}
-	scaled := func(v *intstr.IntOrString, up bool) int32 {
-		n, err := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(v, intstr.FromInt32(0)), int(replicas(d)), up)
-		if err != nil { // validation admits no such value
-			return 0
-		}
-		return int32(n)
-	}
-	surge, unavailable = scaled(ru.MaxSurge, true), scaled(ru.MaxUnavailable, false)
+	surge, unavailable = saturate.Scaled(ru.MaxSurge, replicas(d), true), saturate.Scaled(ru.MaxUnavailable, replicas(d), false)
 	if surge == 0 && unavailable == 0 {
 		unavailable = 1
 	}
-	return surge, unavailable
+	return min(surge, math.MaxInt32-replicas(d)), unavailable
 }
 
 func maxSurge(d *appsv1.Deployment) int32 {
@@ -80,8 +74,8 @@ func rollOld(d *appsv1.Deployment, current *appsv1.ReplicaSet, old []*appsv1.Rep
 	want := sizes{}
 	var total, available int32
 	for _, rs := range append(slices.Clone(old), current) {
-		total += size(rs)
-		available += rs.Status.AvailableReplicas
+		total = saturate.Add32(total, size(rs))
+		available = saturate.Add32(available, rs.Status.AvailableReplicas)
 	}
 	least := replicas(d) - maxUnavailable(d)
 	budget := total - least - (size(current) - current.Status.AvailableReplicas)
@@ -142,7 +136,7 @@ func scale(d *appsv1.Deployment, current *appsv1.ReplicaSet, old []*appsv1.Repli
 
 	var total, allowed int32
 	for _, rs := range active {
-		total += size(rs)
+		total = saturate.Add32(total, size(rs))
 	}
 	if replicas(d) > 0 {
 		allowed = replicas(d) + maxSurge(d)
@@ -188,7 +182,7 @@ func proportion(d *appsv1.Deployment, rs *appsv1.ReplicaSet, add, added int32) i
 			return 0
 		}
 		grown := float64(size(rs)) * float64(replicas(d)+maxSurge(d)) / float64(whole)
-		share = int32(math.Round(grown)) - size(rs)
+		share = saturate.Int32(math.Round(grown)) - size(rs)
 	}
 	if allowed := add - added; add > 0 {
 		return min(share, allowed)

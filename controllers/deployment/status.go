@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // Reasons of conditions.
@@ -71,10 +73,10 @@ func count(d *appsv1.Deployment, current *appsv1.ReplicaSet, all []*appsv1.Repli
 	}
 	var wanted int32
 	for _, rs := range all {
-		wanted += size(rs)
-		s.Replicas += rs.Status.Replicas
-		s.ReadyReplicas += rs.Status.ReadyReplicas
-		s.AvailableReplicas += rs.Status.AvailableReplicas
+		wanted = saturate.Add32(wanted, size(rs))
+		s.Replicas = saturate.Add32(s.Replicas, rs.Status.Replicas)
+		s.ReadyReplicas = saturate.Add32(s.ReadyReplicas, rs.Status.ReadyReplicas)
+		s.AvailableReplicas = saturate.Add32(s.AvailableReplicas, rs.Status.AvailableReplicas)
 		switch {
 		case rs.Status.TerminatingReplicas != nil:
 			if s.TerminatingReplicas != nil {

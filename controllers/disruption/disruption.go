@@ -26,6 +26,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/controllers/controller"
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 const (
@@ -34,6 +35,8 @@ const (
 	// staleTimeout is how long the condition DisruptionTarget may stand on a pod that is
 	// not deleted after all.
 	staleTimeout = 2 * time.Minute
+	// retryFailed is how soon a budget is computed again after a failure.
+	retryFailed = 10 * time.Second
 )
 
 // Controller reconciles PodDisruptionBudgets.
@@ -84,9 +87,6 @@ func (c *Controller) Run(ctx context.Context) error {
 func (c *Controller) podChanged(p *corev1.Pod) {
 	if staleTarget(p) != nil {
 		c.stale.Add(controller.KeyOf(p))
-	}
-	if len(p.Labels) == 0 {
-		return
 	}
 	all, err := c.pdbs.PodDisruptionBudgets(p.Namespace).List(labels.Everything())
 	if err != nil {
@@ -150,6 +150,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 		// Fail safe: nobody is evicted while we do not know.
 		next = b.DeepCopy()
 		next.Status.DisruptionsAllowed = 0
+		again = retryFailed
 		meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{
 			Type: policyv1.DisruptionAllowedCondition, Status: metav1.ConditionFalse, Reason: policyv1.SyncFailedReason,
 			Message: err.Error(), ObservedGeneration: next.Status.ObservedGeneration,
@@ -196,7 +197,7 @@ func (c *Controller) count(ctx context.Context, b, next *policyv1.PodDisruptionB
 func fill(b *policyv1.PodDisruptionBudget, pods []*corev1.Pod, scales map[types.UID]int32, now time.Time) (time.Duration, error) {
 	var expected, desired int32
 	for _, n := range scales {
-		expected += n
+		expected = saturate.Add32(expected, n)
 	}
 	switch {
 	case b.Spec.MaxUnavailable != nil:
@@ -260,9 +261,10 @@ func (c *Controller) scales(ctx context.Context, pods []*corev1.Pod) (map[types.
 		if err != nil {
 			return nil, fmt.Errorf("found no controllers for pod %q: %w", p.Name, err)
 		}
-		if uid != "" {
-			out[uid] = n
+		if uid == "" { // counting fewer expected pods would allow too many evictions
+			return nil, fmt.Errorf("found no controllers for pod %q", p.Name)
 		}
+		out[uid] = n
 	}
 	return out, nil
 }
@@ -318,8 +320,8 @@ func (c *Controller) scaleOf(ctx context.Context, namespace string, ref *metav1.
 		prefix = "/api/" + gv.Version
 	}
 	s := &autoscalingv1.Scale{}
-	err = c.cfg.Client.AutoscalingV1().RESTClient().Get().AbsPath(prefix, "namespaces", namespace, plural, ref.Name, "scale").Do(ctx).Into(s)
-	if apierrors.IsNotFound(err) {
+	err = c.cfg.Client.AutoscalingV1().RESTClient().Get().AbsPath(prefix).Namespace(namespace).Resource(plural).Name(ref.Name).SubResource("scale").Do(ctx).Into(s)
+	if apierrors.IsNotFound(err) || err == nil && s.UID != ref.UID {
 		return "", 0, nil
 	}
 	if err != nil {

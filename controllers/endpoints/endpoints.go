@@ -54,7 +54,9 @@ func New(cfg controller.Config) (*Controller, error) {
 		controller.Watch(c.loop, core.Endpoints().Informer(), controller.Handlers[*corev1.Endpoints]{
 			Deleted: func(e *corev1.Endpoints) {
 				c.writes.Forget(controller.KeyOf(e))
-				c.loop.Add(controller.KeyOf(e))
+				if _, err := c.services.Services(e.Namespace).Get(e.Name); err == nil {
+					c.loop.Add(controller.KeyOf(e))
+				}
 			},
 			// Endpoints that others made are theirs: there may be no Service for them yet.
 			Updated: func(old, e *corev1.Endpoints) {
@@ -89,10 +91,15 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	}
 	service, err := c.services.Services(key.Namespace).Get(key.Name)
 	if apierrors.IsNotFound(err) {
+		c.pace.Reset(key)
 		// Whoever wrote them, Endpoints go with their Service, as upstream does; nothing
 		// else of theirs would be left to say which Service they meant.
 		if !exists || current.Annotations["control-plane.alpha.kubernetes.io/leader"] != "" {
 			return 0, nil
+		}
+		// The Service may have been recreated, along with Endpoints that only its user can restore.
+		if _, err := c.cfg.Client.CoreV1().Services(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			return 0, err
 		}
 		err := client.Delete(ctx, key.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(current.UID)}})
 		if err != nil && !apierrors.IsNotFound(err) {
@@ -132,6 +139,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 		return 0, nil
 	}
 	if !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) {
+		c.pace.Reset(key)
 		c.cfg.Events.Eventf(service, corev1.EventTypeWarning, "FailedToUpdateEndpoint", "Failed to update endpoint %s: %v", key, err)
 	}
 	return 0, fmt.Errorf("writing Endpoints: %w", err)
@@ -154,6 +162,7 @@ func fill(e *corev1.Endpoints, s *corev1.Service, pods []*corev1.Pod) {
 	e.Labels[managedByLabel] = managedBy
 	delete(e.Annotations, corev1.EndpointsOverCapacity)
 	if truncate(e.Subsets) {
+		e.Subsets = slices.DeleteFunc(e.Subsets, func(s corev1.EndpointSubset) bool { return len(s.Addresses)+len(s.NotReadyAddresses) == 0 })
 		if e.Annotations == nil {
 			e.Annotations = map[string]string{}
 		}
@@ -208,7 +217,9 @@ func subsetsOf(s *corev1.Service, pods []*corev1.Pod) []corev1.EndpointSubset {
 	var out []corev1.EndpointSubset
 	for _, key := range slices.Sorted(maps.Keys(groups)) {
 		g := groups[key]
-		byIP := func(a, b corev1.EndpointAddress) int { return strings.Compare(a.IP, b.IP) }
+		byIP := func(a, b corev1.EndpointAddress) int { // pods on the host network share an address
+			return cmp.Or(strings.Compare(a.IP, b.IP), strings.Compare(a.TargetRef.Name, b.TargetRef.Name))
+		}
 		slices.SortFunc(g.Addresses, byIP)
 		slices.SortFunc(g.NotReadyAddresses, byIP)
 		out = append(out, *g)
@@ -227,7 +238,7 @@ func address(s *corev1.Service, pod *corev1.Pod) string {
 		return pod.Status.PodIP
 	}
 	for _, ip := range pod.Status.PodIPs {
-		if a, err := netip.ParseAddr(ip.IP); err == nil && a.Is6() == v6 {
+		if a, ok := services.Address(ip.IP); ok && a.Is6() == v6 {
 			return a.String()
 		}
 	}

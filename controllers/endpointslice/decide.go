@@ -48,7 +48,7 @@ func decide(s state) plan {
 	var p plan
 	families := families(s.service)
 	for _, slice := range s.slices {
-		if !slices.Contains(families, slice.AddressType) {
+		if !slices.Contains(families, slice.AddressType) && slice.DeletionTimestamp == nil {
 			p.remove = append(p.remove, slice)
 		}
 	}
@@ -222,8 +222,8 @@ func (s state) ports(pod *corev1.Pod) []discoveryv1.EndpointPort {
 func (s state) endpoint(pod *corev1.Pod, node *corev1.Node, family discoveryv1.AddressType) (discoveryv1.Endpoint, bool) {
 	var addresses []string
 	for _, ip := range pod.Status.PodIPs {
-		a, err := netip.ParseAddr(ip.IP)
-		if err == nil && a.Is6() == (family == discoveryv1.AddressTypeIPv6) {
+		a, ok := services.Address(ip.IP)
+		if ok && a.Is6() == (family == discoveryv1.AddressTypeIPv6) {
 			addresses = append(addresses, a.String())
 		}
 	}
@@ -296,7 +296,7 @@ func (s state) fill(p *plan, family discoveryv1.AddressType, g *group, existing 
 	}
 	slices.SortStableFunc(dirty, func(a, b *discoveryv1.EndpointSlice) int { return cmp.Compare(len(b.Endpoints), len(a.Endpoints)) })
 	for _, slice := range dirty {
-		n := min(len(fresh), maxEndpoints-len(slice.Endpoints))
+		n := min(len(fresh), max(0, maxEndpoints-len(slice.Endpoints)))
 		slice.Endpoints = append(slice.Endpoints, fresh[:n]...)
 		fresh = fresh[n:]
 	}

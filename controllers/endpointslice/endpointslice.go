@@ -48,7 +48,7 @@ func New(cfg controller.Config) (*Controller, error) {
 	const name = "endpointslice-controller"
 	core := cfg.Informers.Core().V1()
 	slices := cfg.Informers.Discovery().V1().EndpointSlices().Informer()
-	if err := slices.AddIndexers(cache.Indexers{byService: func(o any) ([]string, error) {
+	if err := controller.AddIndexers(slices, cache.Indexers{byService: func(o any) ([]string, error) {
 		if s, ok := o.(*discoveryv1.EndpointSlice); ok && s.Labels[discoveryv1.LabelManagedBy] == ManagedBy {
 			return []string{s.Namespace + "/" + s.Labels[discoveryv1.LabelServiceName]}, nil
 		}
@@ -107,7 +107,11 @@ func (c *Controller) sliceChanged(s *discoveryv1.EndpointSlice, note func(contro
 }
 
 func (c *Controller) sliceUpdated(old, s *discoveryv1.EndpointSlice) {
-	c.sliceChanged(s, nil)
+	c.sliceChanged(s, func(k controller.Key) {
+		if s.DeletionTimestamp != nil { // a finalizer may hold it indefinitely
+			c.expect.Deleted(k, s.UID)
+		}
+	})
 	if old.Labels[discoveryv1.LabelServiceName] != s.Labels[discoveryv1.LabelServiceName] || old.Labels[discoveryv1.LabelManagedBy] != s.Labels[discoveryv1.LabelManagedBy] {
 		c.sliceChanged(old, nil)
 	}
@@ -139,6 +143,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	service, err := c.services.Services(key.Namespace).Get(key.Name)
 	if apierrors.IsNotFound(err) {
 		c.expect.Forget(key) // the slices are the garbage collector's
+		c.pace.Reset(key)
 		c.triggers.DeleteService(key.Namespace, key.Name)
 		return 0, nil
 	}
@@ -149,7 +154,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 		return 0, nil
 	}
 	if !c.expect.Met(key) {
-		return 0, nil // the awaited slices wake us up
+		return c.expect.Recheck(key, 0), nil // the awaited slices wake us up
 	}
 	s := state{service: service, node: c.node}
 	if s.pods, err = services.Pods(c.pods, service); err != nil {
@@ -173,6 +178,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	p.stamp(c.triggers.ComputeEndpointLastChangeTriggerTime(key.Namespace, service, s.pods))
 	if err := c.act(ctx, key, p); err != nil {
 		if !apierrors.IsConflict(err) {
+			c.pace.Reset(key)
 			c.cfg.Events.Eventf(service, corev1.EventTypeWarning, "FailedToUpdateEndpointSlices", "Error updating Endpoint Slices for Service %s/%s: %v", key.Namespace, key.Name, err)
 		}
 		return 0, err
@@ -223,7 +229,7 @@ func (c *Controller) act(ctx context.Context, key controller.Key, p plan) error 
 	}
 	for _, s := range p.remove {
 		c.expect.Deletions(key, s.UID)
-		err := client.Delete(ctx, s.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(s.UID)}})
+		err := client.Delete(ctx, s.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(s.UID), ResourceVersion: ptr.To(s.ResourceVersion)}})
 		if err != nil {
 			c.expect.Deleted(key, s.UID)
 			if !apierrors.IsNotFound(err) {

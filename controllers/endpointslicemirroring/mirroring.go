@@ -148,19 +148,27 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 		want = mirror(e, s)
 	}
 	client := c.cfg.Client.DiscoveryV1().EndpointSlices(key.Namespace)
-	free := slices.Clone(have)
+	// Subsets with equal ports must map to the same slices in every pass.
+	slices.SortFunc(have, func(a, b *discoveryv1.EndpointSlice) int { return cmp.Compare(a.Name, b.Name) })
+	free := map[string][]*discoveryv1.EndpointSlice{}
+	for _, x := range have {
+		if x.DeletionTimestamp == nil {
+			free[like(x)] = append(free[like(x)], x)
+		}
+	}
 	for _, w := range want {
-		i := slices.IndexFunc(free, func(x *discoveryv1.EndpointSlice) bool { return like(x) == like(w) })
-		if i < 0 {
+		shape := like(w)
+		if len(free[shape]) == 0 {
 			// One too many, made because the cache is behind, is deleted by the next pass.
 			if _, err := client.Create(ctx, w, metav1.CreateOptions{}); err != nil && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 				return 0, fmt.Errorf("creating EndpointSlice: %w", err)
 			}
 			continue
 		}
-		old := free[i]
-		free = slices.Delete(free, i, i+1)
+		old := free[shape][0]
+		free[shape] = free[shape][1:]
 		next := old.DeepCopy()
+		next.OwnerReferences = w.OwnerReferences // the Endpoints may have been recreated
 		next.Labels, next.Annotations, next.Ports, next.Endpoints = w.Labels, w.Annotations, w.Ports, w.Endpoints
 		if equality.Semantic.DeepEqual(old, next) {
 			continue
@@ -169,8 +177,8 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 			return 0, fmt.Errorf("updating EndpointSlice %s: %w", next.Name, err)
 		}
 	}
-	for _, x := range free {
-		err := client.Delete(ctx, x.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(x.UID)}})
+	for _, x := range slices.Concat(slices.Collect(maps.Values(free))...) {
+		err := client.Delete(ctx, x.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(x.UID), ResourceVersion: ptr.To(x.ResourceVersion)}})
 		if err != nil && !apierrors.IsNotFound(err) {
 			return 0, fmt.Errorf("deleting EndpointSlice %s: %w", x.Name, err)
 		}

@@ -104,6 +104,21 @@ func (s *Set[K]) Met(key K) bool {
 	return false
 }
 
+// Recheck shortens a requeue delay, where 0 means never, to the expiry of a key's expectations.
+// The awaited events may never arrive.
+func (s *Set[K]) Recheck(key K, again time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.byKey[key]
+	if e == nil {
+		return again
+	}
+	if left := max(Timeout-s.clock.Since(e.since), time.Second); again <= 0 || left < again {
+		return left
+	}
+	return again
+}
+
 // Forget drops what is expected for a deleted object.
 func (s *Set[K]) Forget(key K) {
 	s.mu.Lock()

@@ -45,7 +45,7 @@ func (s Store) List(ctx context.Context, owner metav1.Object, kind schema.GroupV
 			return err
 		},
 	}
-	all, err := claim.All(ctx, append(s.Index.OwnedBy(owner.GetUID()), s.Index.Orphans(owner.GetNamespace())...))
+	all, err := claim.All(ctx, append(s.Index.Dependents(owner), s.Index.Orphans(owner.GetNamespace())...))
 	if err != nil {
 		return nil, err
 	}
@@ -178,14 +178,14 @@ func (s Store) Ensure(ctx context.Context, all []*appsv1.ControllerRevision, wan
 	return nil, ErrCollision
 }
 
-// Truncate deletes the oldest of those that are not live, beyond limit.
+// Truncate deletes the oldest of those that are not live, beyond limit. A negative limit keeps all.
 func (s Store) Truncate(ctx context.Context, all []*appsv1.ControllerRevision, live map[string]bool, limit int) error {
 	dead := slices.DeleteFunc(slices.Clone(all), func(r *appsv1.ControllerRevision) bool { return live[r.Name] })
-	if len(dead) <= limit {
+	if limit < 0 || len(dead) <= limit {
 		return nil
 	}
 	for _, r := range dead[:len(dead)-limit] {
-		err := s.Client.AppsV1().ControllerRevisions(r.Namespace).Delete(ctx, r.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(r.UID)}})
+		err := s.Client.AppsV1().ControllerRevisions(r.Namespace).Delete(ctx, r.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(r.UID), ResourceVersion: ptr.To(r.ResourceVersion)}})
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("deleting ControllerRevision %s: %w", r.Name, err)
 		}

@@ -30,7 +30,14 @@ func (c *Controller) act(ctx context.Context, key controller.Key, p *pass) (done
 		var mu sync.Mutex
 		_, err := ownership.Parallel(len(p.remove), func(i int) error {
 			pod := p.remove[i]
-			err := c.control.Delete(ctx, pod, p.job)
+			var err error
+			if p.ending == nil && tracked(pod) {
+				// A pod that is deleted to suspend or shrink the Job must not count as a failure.
+				err = c.release(ctx, pod)
+			}
+			if err == nil {
+				err = c.control.Delete(ctx, pod, p.job)
+			}
 			if err != nil {
 				c.expect.Deleted(key, pod.UID)
 			}
@@ -44,6 +51,7 @@ func (c *Controller) act(ctx context.Context, key controller.Key, p *pass) (done
 		})
 		return d, err
 	}
+	p.create = p.create[:c.control.Allowance(p.job, p.active, len(p.create))]
 	if len(p.create) == 0 {
 		return d, nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/api/podfit"
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // New pods wait after a failure: firstBackoff, doubled with each, up to maxBackoff.
@@ -69,7 +70,7 @@ func endedAt(p *corev1.Pod) time.Time {
 		return c.LastTransitionTime.Time
 	}
 	if p.DeletionTimestamp != nil {
-		return p.DeletionTimestamp.Add(-time.Duration(ptr.Deref(p.DeletionGracePeriodSeconds, 0)) * time.Second)
+		return p.DeletionTimestamp.Add(-saturate.Seconds(ptr.Deref(p.DeletionGracePeriodSeconds, 0)))
 	}
 	return p.CreationTimestamp.Time
 }

@@ -2,6 +2,7 @@ package job
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 const (
@@ -217,7 +219,7 @@ func (p *pass) indexFailed(pod *corev1.Pod) bool {
 
 func annotationCount(pod *corev1.Pod, name string) int {
 	n, err := strconv.Atoi(pod.Annotations[name])
-	if err != nil || n < 0 {
+	if err != nil || n < 0 || n > math.MaxInt32 {
 		return 0
 	}
 	return n
@@ -264,7 +266,7 @@ func (p *pass) end() {
 	case p.failures > limit || restartedTooOften(j, p.pods, limit):
 		p.ends(batchv1.JobFailureTarget, batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit")
 	case j.Spec.ActiveDeadlineSeconds != nil && j.Status.StartTime != nil && !suspended(j):
-		left := j.Status.StartTime.Add(time.Duration(*j.Spec.ActiveDeadlineSeconds) * time.Second).Sub(p.now)
+		left := j.Status.StartTime.Add(saturate.Seconds(*j.Spec.ActiveDeadlineSeconds)).Sub(p.now)
 		if left <= 0 {
 			p.ends(batchv1.JobFailureTarget, batchv1.JobReasonDeadlineExceeded, "Job was active longer than specified deadline")
 		} else {

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +20,7 @@ func indexOf(p *corev1.Pod) int {
 		return noIndex
 	}
 	i, err := strconv.Atoi(v)
-	if err != nil || i < 0 {
+	if err != nil || i < 0 || i > math.MaxInt32 {
 		return noIndex
 	}
 	return i

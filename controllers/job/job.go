@@ -100,7 +100,7 @@ func (c *Controller) jobDeleted(j *batchv1.Job) {
 	delete(c.finished, j.UID)
 	c.mu.Unlock()
 	c.loop.Add(controller.KeyOf(j))
-	for _, p := range c.pods.OwnedBy(j.UID) {
+	for _, p := range c.pods.Dependents(j) {
 		c.orphans.Add(controller.KeyOf(p))
 	}
 	if sel, err := metav1.LabelSelectorAsSelector(j.Spec.Selector); err == nil {
@@ -257,7 +257,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	}
 	c.mu.Unlock()
 	if finishedAs(j) != nil {
-		for _, p := range c.pods.OwnedBy(j.UID) {
+		for _, p := range c.pods.Dependents(j) {
 			if tracked(p) {
 				c.orphans.Add(controller.KeyOf(p))
 			}
@@ -284,7 +284,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	if err := c.write(ctx, p, d); err != nil {
 		return 0, errors.Join(actErr, err)
 	}
-	return p.again, actErr
+	return c.expect.Recheck(key, p.again), actErr
 }
 
 // releasedNow tells pods whose finalizer was taken away and that may still be seen with it.
@@ -307,7 +307,7 @@ func (c *Controller) claim(ctx context.Context, j *batchv1.Job) ([]*corev1.Pod, 
 		},
 		Patch: c.control.Patch,
 	}
-	pods, err := claim.All(ctx, append(c.pods.OwnedBy(j.UID), c.pods.Orphans(j.Namespace)...))
+	pods, err := claim.All(ctx, append(c.pods.Dependents(j), c.pods.Orphans(j.Namespace)...))
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -45,12 +46,22 @@ func New(cfg controller.Config) (*Controller, error) {
 	namespaces := cfg.Informers.Core().V1().Namespaces()
 	c := &Controller{cfg: cfg, lister: namespaces.Lister()}
 	c.loop = controller.NewLoop("namespace-controller", 10, cfg.Clock, cfg.Logger, c.reconcile)
+	c.loop.SetBackoff(5*time.Millisecond, time.Minute)
+	wake := func(ns *corev1.Namespace) {
+		if ns.DeletionTimestamp != nil {
+			c.loop.Add(controller.KeyOf(ns))
+		}
+	}
 	return c, errors.Join(
-		controller.Watch(c.loop, namespaces.Informer(), controller.OnEach(func(ns *corev1.Namespace) {
-			if ns.DeletionTimestamp != nil {
-				c.loop.Add(controller.KeyOf(ns))
-			}
-		})),
+		controller.Watch(c.loop, namespaces.Informer(), controller.Handlers[*corev1.Namespace]{
+			Added: wake,
+			Updated: func(old, ns *corev1.Namespace) {
+				// Writing an error to the conditions must not bypass the backoff.
+				if old.DeletionTimestamp == nil || equality.Semantic.DeepEqual(old.Status.Conditions, ns.Status.Conditions) {
+					wake(ns)
+				}
+			},
+		}),
 		// The last pod's end is what a namespace waits for most.
 		controller.Watch(c.loop, cfg.Informers.Core().V1().Pods().Informer(), controller.Handlers[*corev1.Pod]{
 			Deleted: func(p *corev1.Pod) {

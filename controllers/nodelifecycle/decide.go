@@ -70,7 +70,7 @@ func silenced(n *corev1.Node, now time.Time) *corev1.Node {
 }
 
 // taints returns what a node's taints should be: those that conditions call for and no
-// other of ours. evict adds the NoExecute one; without it a present one stays as it is.
+// other of ours. An unready node has the NoExecute one only with evict.
 func taints(n *corev1.Node, evict bool, now time.Time) (want []corev1.Taint, changed bool) {
 	ready := readiness(n)
 	need := map[corev1.Taint]bool{} // by key and effect
@@ -91,8 +91,7 @@ func taints(n *corev1.Node, evict bool, now time.Time) (want []corev1.Taint, cha
 	}
 	if key := evictionTaint(ready); key != "" {
 		t := corev1.Taint{Key: key, Effect: corev1.TaintEffectNoExecute}
-		// One kind turns into the other without waiting for a turn again.
-		if evict || hasNoExecute(n) {
+		if evict {
 			need[t] = true
 		}
 	}
@@ -181,7 +180,7 @@ func (z zoneCount) partial() bool {
 // most likely our own connection, and nothing is.
 func rate(z zoneCount, allDown bool) float64 {
 	switch {
-	case allDown && z.ready+z.notReady > 1:
+	case allDown:
 		return 0
 	case z.full():
 		return evictionRate

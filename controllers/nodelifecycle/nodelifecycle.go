@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -115,11 +116,11 @@ func (c *Controller) nodeUpdated(old, n *corev1.Node) {
 
 // statuses are the conditions' statuses without their times.
 func statuses(n *corev1.Node) string {
-	s := ""
+	var s strings.Builder
 	for i := range n.Status.Conditions {
-		s += string(n.Status.Conditions[i].Type) + "=" + string(n.Status.Conditions[i].Status) + " "
+		s.WriteString(string(n.Status.Conditions[i].Type) + "=" + string(n.Status.Conditions[i].Status) + " ")
 	}
-	return s
+	return s.String()
 }
 
 func (c *Controller) podPlaced(p *corev1.Pod) {
@@ -215,7 +216,11 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 // follow brings taints and pods in line with the node's conditions.
 func (c *Controller) follow(ctx context.Context, node *corev1.Node, now time.Time) (again time.Duration, err error) {
 	ready := readiness(node)
-	evict := false
+	// One kind of taint turns into the other without waiting for a turn again. When no node is
+	// ready, evicted pods have nowhere to go, so pending evictions are canceled.
+	c.mu.Lock()
+	evict := hasNoExecute(node) && !c.zones.allDown()
+	c.mu.Unlock()
 	if evictionTaint(ready) != "" && !hasNoExecute(node) {
 		// A node that has just come and is not ready yet has nothing to be evicted.
 		if young := node.CreationTimestamp.Add(StartupGrace).Sub(now); young > 0 {
@@ -301,7 +306,7 @@ func (c *Controller) turn(node *corev1.Node, now time.Time) (bool, time.Duration
 	defer c.mu.Unlock()
 	zone := zoneOf(node)
 	r := rate(c.zones.counts[zone], c.zones.allDown())
-	if r == 0 {
+	if r == 0 || c.zones.nodes[node.Name].ready { // the counts may not show this failure yet
 		return false, 5 * time.Second
 	}
 	if wait := c.next[zone].Sub(now); wait > 0 {

@@ -8,6 +8,8 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
+
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // history is what is remembered of one autoscaler. It is not stored: a new leader starts
@@ -137,7 +139,7 @@ func (h *history) limit(r autoscalingv2.HPAScalingRules, current int32, sign int
 			if part := float64(start) * (1 + float64(sign)*float64(p.Value)/100); sign > 0 {
 				n = ceil(part) // else a small target would never grow
 			} else {
-				n = int32(part)
+				n = saturate.Int32(part)
 			}
 		}
 		result = pick(result, n)

@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // reading is what one metric of an autoscaler says now.
@@ -87,7 +89,7 @@ func (c *calculator) object(s *autoscalingv2.ObjectMetricSource, r reading, name
 	case t.Type == autoscalingv2.ValueMetricType && t.Value != nil:
 		var n int32
 		if err == nil {
-			n, err = c.byRatio(wanted, float64(value)/float64(t.Value.MilliValue()))
+			n, err = c.byRatio(wanted, float64(value)/float64(thousandths(*t.Value)))
 		}
 		if err != nil {
 			return failed(reason, err, prefix)
@@ -98,7 +100,7 @@ func (c *calculator) object(s *autoscalingv2.ObjectMetricSource, r reading, name
 		if err != nil {
 			return failed(reason, err, prefix+": failed to get %s object metric", s.Metric.Name)
 		}
-		n, average := c.shared(has, value, t.AverageValue.MilliValue())
+		n, average := c.shared(has, value, thousandths(*t.AverageValue))
 		status.Current.AverageValue = milli(average)
 		return done(n, fmt.Sprintf("external metric %s(%+v)", s.Metric.Name, s.Metric.Selector))
 	}
@@ -116,7 +118,7 @@ func (c *calculator) podMetric(s *autoscalingv2.PodsMetricSource, r reading, wan
 	if r.err != nil {
 		return failed(reason, fmt.Errorf("unable to get metric %s: %w", s.Metric.Name, r.err), prefix)
 	}
-	n, average, err := c.average(wanted, s.Target.AverageValue.MilliValue(), r.pods, "")
+	n, average, err := c.average(wanted, thousandths(*s.Target.AverageValue), r.pods, "")
 	if err != nil {
 		return failed(reason, err, prefix)
 	}
@@ -136,7 +138,7 @@ func (c *calculator) resource(name corev1.ResourceName, container string, t auto
 		var n int32
 		var usage int64
 		if err == nil {
-			n, usage, err = c.average(wanted, t.AverageValue.MilliValue(), r.pods, name)
+			n, usage, err = c.average(wanted, thousandths(*t.AverageValue), r.pods, name)
 		}
 		if err != nil {
 			return 0, "", current, fmt.Errorf("failed to get %s usage: %w", name, err)
@@ -188,13 +190,13 @@ func (c *calculator) external(s *autoscalingv2.ExternalMetricSource, r reading, 
 		if err != nil {
 			return failed(reason, err, "%s: failed to get %s external metric", prefix, name)
 		}
-		n, average := c.shared(has, value, t.AverageValue.MilliValue())
+		n, average := c.shared(has, value, thousandths(*t.AverageValue))
 		status.Current.AverageValue = milli(average)
 		return done(n)
 	case t.Value != nil:
 		var n int32
 		if err == nil {
-			n, err = c.byRatio(wanted, float64(value)/float64(t.Value.MilliValue()))
+			n, err = c.byRatio(wanted, float64(value)/float64(thousandths(*t.Value)))
 		}
 		if err != nil {
 			return failed(reason, err, "%s: failed to get external metric %s", prefix, name)
@@ -214,3 +216,5 @@ func amount(name corev1.ResourceName, v int64) *resource.Quantity {
 	}
 	return milli(v)
 }
+
+func thousandths(q resource.Quantity) int64 { return saturate.Quantity(q, resource.Milli) }

@@ -9,6 +9,8 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	resourcehelpers "k8s.io/component-helpers/resource"
+
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // sample is what one pod was measured to use, in thousandths.
@@ -82,7 +84,7 @@ func (c *calculator) utilization(current, target int32, samples map[string]sampl
 			if requested == 0 {
 				return 0, errors.New("no metrics returned matched known pods")
 			}
-			now := int32(used * 100 / requested)
+			now := saturate.Int32(float64(used) * 100 / float64(requested))
 			if first {
 				first, percent, usage = false, now, used/count
 			}
@@ -261,12 +263,7 @@ func (c *calculator) shared(replicas int32, value, target int64) (int32, int64) 
 	return n, int64(math.Ceil(float64(value) / float64(replicas)))
 }
 
-func ceil(n float64) int32 {
-	if n >= math.MaxInt32 {
-		return math.MaxInt32
-	}
-	return int32(math.Ceil(n))
-}
+func ceil(n float64) int32 { return saturate.Int32(math.Ceil(n)) }
 
 // requestsOf are pods' requests of a resource, of one container if it is named.
 func requestsOf(pods []*corev1.Pod, container string, resource corev1.ResourceName) (map[string]int64, error) {

@@ -132,7 +132,7 @@ func (s *sources) ofPods(ctx context.Context, namespace string, pods labels.Sele
 func valueSamples(list []customValue) map[string]sample {
 	out := map[string]sample{}
 	for _, m := range list {
-		x := sample{at: m.Timestamp.Time, window: window, milli: m.Value.MilliValue()}
+		x := sample{at: m.Timestamp.Time, window: window, milli: thousandths(m.Value)}
 		if s := cmp.Or(m.WindowSeconds, m.Window); s != nil {
 			x.window = time.Duration(*s) * time.Second
 		}
@@ -173,7 +173,7 @@ func (s *sources) object(ctx context.Context, namespace string, m *autoscalingv2
 	if len(list) != 1 {
 		return 0, fmt.Errorf("the custom metrics API server returned %v results when we asked for exactly one", len(list))
 	}
-	return list[0].Value.MilliValue(), nil
+	return thousandths(list[0].Value), nil
 }
 
 // customVersions are those whose values can be read.
@@ -238,7 +238,7 @@ func (s *sources) external(ctx context.Context, namespace string, id autoscaling
 	}
 	out := make([]int64, len(list.Items))
 	for i := range list.Items {
-		out[i] = list.Items[i].Value.MilliValue()
+		out[i] = thousandths(list.Items[i].Value)
 	}
 	return out, nil
 }

@@ -98,3 +98,16 @@ func statusOf(s state, failed error, countTerminating bool) (appsv1.ReplicaSetSt
 	}
 	return status, again
 }
+
+// failingFast reports whether many pods failed right after their creation, as they do when the
+// template names a node that rejects them. Replacing them at once would be a busy loop.
+func failingFast(pods []*corev1.Pod, now time.Time) bool {
+	const limit, window = 20, 10 * time.Second
+	recent := 0
+	for _, p := range pods {
+		if ownership.Ended(p) && p.DeletionTimestamp == nil && now.Sub(p.CreationTimestamp.Time).Abs() < window {
+			recent++
+		}
+	}
+	return recent >= limit
+}

@@ -149,6 +149,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	if apierrors.IsNotFound(err) {
 		c.expect.Forget(key)
 		c.writes.Forget(key)
+		c.pace.Reset(key)
 		return 0, nil
 	}
 	if err != nil {
@@ -166,10 +167,21 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 		return 0, err
 	}
 	var failed error
+	paused := false
 	if met {
-		failed = c.act(ctx, key, s, decide(s))
+		p := decide(s)
+		p.create = c.control.Allowance(set.obj, s.active, p.create)
+		if paused = p.create > 0 && failingFast(c.pods.Dependents(set.obj), s.now); !paused {
+			failed = c.act(ctx, key, s, p)
+		}
+	}
+	if failed != nil {
+		c.pace.Reset(key)
 	}
 	status, again := statusOf(s, failed, c.terminating)
+	if paused {
+		again = time.Second
+	}
 	if !equality.Semantic.DeepEqual(set.status, status) {
 		written, err := c.kind.writeStatus(ctx, set, status)
 		if err != nil && !apierrors.IsNotFound(err) {
@@ -179,12 +191,12 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 			c.writes.Note(key, written)
 		}
 	}
-	return again, failed
+	return c.expect.Recheck(key, again), failed
 }
 
 func (c *Controller) observe(ctx context.Context, set *set) (state, error) {
 	uid, namespace := set.obj.GetUID(), set.obj.GetNamespace()
-	owned := c.pods.OwnedBy(uid)
+	owned := c.pods.Dependents(set.obj)
 	candidates := append(owned, c.pods.Orphans(namespace)...)
 	active := candidates[:0:0]
 	var terminating []*corev1.Pod

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -176,6 +175,9 @@ func (c *Controller) count(ctx context.Context, q *corev1.ResourceQuota) (corev1
 			continue
 		}
 		v, err := c.countObjects(ctx, q.Namespace, n)
+		if apierrors.IsNotFound(err) {
+			continue // not served, or not yet
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("counting %s: %w", n, err))
 			continue
@@ -189,10 +191,21 @@ func (c *Controller) count(ctx context.Context, q *corev1.ResourceQuota) (corev1
 func (c *Controller) countObjects(ctx context.Context, namespace string, name corev1.ResourceName) (int64, error) {
 	plain, _ := strings.CutPrefix(string(name), countPrefix)
 	resourceName, group, _ := strings.Cut(plain, ".")
-	gvr, err := c.resolve(schema.GroupResource{Group: group, Resource: resourceName})
+	gr := schema.GroupResource{Group: group, Resource: resourceName}
+	versions, err := c.versions(group)
 	if err != nil {
 		return 0, err
 	}
+	// The preferred version of a group need not serve all of its resources.
+	for _, v := range versions {
+		if n, err := c.countResource(ctx, namespace, gr.WithVersion(v.Version)); !apierrors.IsNotFound(err) {
+			return n, err
+		}
+	}
+	return 0, apierrors.NewNotFound(gr, "")
+}
+
+func (c *Controller) countResource(ctx context.Context, namespace string, gvr schema.GroupVersionResource) (int64, error) {
 	list, err := c.cfg.Metadata.Resource(gvr).Namespace(namespace).List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {
 		return 0, err
@@ -211,17 +224,18 @@ func (c *Controller) countObjects(ctx context.Context, namespace string, name co
 	return int64(len(all.Items)), nil
 }
 
-func (c *Controller) resolve(gr schema.GroupResource) (schema.GroupVersionResource, error) {
-	if gr.Group == "" {
-		return gr.WithVersion("v1"), nil
+func (c *Controller) versions(group string) ([]metav1.GroupVersionForDiscovery, error) {
+	if group == "" {
+		return []metav1.GroupVersionForDiscovery{{Version: "v1"}}, nil
 	}
 	groups, err := c.cfg.Discovery.ServerGroups()
 	if err != nil {
-		return schema.GroupVersionResource{}, fmt.Errorf("discovering groups: %w", err)
+		return nil, fmt.Errorf("discovering groups: %w", err)
 	}
-	i := slices.IndexFunc(groups.Groups, func(g metav1.APIGroup) bool { return g.Name == gr.Group })
-	if i < 0 {
-		return schema.GroupVersionResource{}, fmt.Errorf("group %s is not served", gr.Group)
+	for _, g := range groups.Groups {
+		if g.Name == group {
+			return g.Versions, nil
+		}
 	}
-	return gr.WithVersion(groups.Groups[i].PreferredVersion.Version), nil
+	return nil, nil
 }

@@ -3,6 +3,8 @@
 package services
 
 import (
+	"net/netip"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -141,4 +143,12 @@ func Hostname(p *corev1.Pod, s *corev1.Service) string {
 		return p.Spec.Hostname
 	}
 	return ""
+}
+
+// Address parses a pod IP. It rejects those that the API does not accept as endpoints, since one
+// of them would fail the write for all pods of the Service.
+func Address(ip string) (netip.Addr, bool) {
+	a, err := netip.ParseAddr(ip)
+	a = a.Unmap()
+	return a, err == nil && a.Zone() == "" && !a.IsUnspecified() && !a.IsLoopback() && !a.IsLinkLocalUnicast() && !a.IsLinkLocalMulticast()
 }

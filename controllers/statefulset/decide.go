@@ -2,6 +2,7 @@ package statefulset
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 
 	"github.com/skiff-k8s/skiff/controllers/ownership"
 )
+
+// burst bounds how many pods one pass creates.
+const burst = 500
 
 // state is what one pass looks at.
 type state struct {
@@ -29,6 +33,8 @@ type plan struct {
 	fix    []*corev1.Pod // identity or volumes to be put right
 	// condemned are beyond the wanted ordinals.
 	condemned []*corev1.Pod
+	// postponed is set when a pod that failed is too new to be replaced yet.
+	postponed bool
 }
 
 func running(p *corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning && ownership.Ready(p) }
@@ -88,7 +94,14 @@ func decide(s state) plan {
 func (p *pass) fill() bool {
 	first := startOrdinal(p.set)
 	complete := true
-	for o := first; o < first+replicas(p.set); o++ {
+	ordinals := slices.Collect(maps.Keys(p.byOrdinal))
+	for o := first; o < first+replicas(p.set) && len(ordinals) < len(p.byOrdinal)+burst; o++ {
+		if p.byOrdinal[o] == nil {
+			ordinals = append(ordinals, o)
+		}
+	}
+	slices.Sort(ordinals)
+	for _, o := range ordinals {
 		pod := p.byOrdinal[o]
 		wait := false
 		switch {
@@ -96,7 +109,9 @@ func (p *pass) fill() bool {
 			p.plan.create = append(p.plan.create, o)
 			wait, complete = true, false
 		case ownership.Ended(pod):
-			if pod.DeletionTimestamp == nil {
+			if p.now.Sub(pod.CreationTimestamp.Time).Abs() < time.Second {
+				p.plan.postponed = true // a node that rejects the pod would cause a busy loop
+			} else if pod.DeletionTimestamp == nil {
 				p.plan.remove = append(p.plan.remove, pod)
 			}
 			wait, complete = true, false
@@ -177,7 +192,7 @@ func (p *pass) renew() {
 			budget--
 		}
 	}
-	for i := n - 1; i >= partition; i-- {
+	for i := n - 1; i >= max(partition, 0); i-- {
 		pod := p.byOrdinal[first+i]
 		if pod == nil || revisionOf(pod) == p.update || pod.DeletionTimestamp != nil {
 			continue

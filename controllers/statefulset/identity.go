@@ -22,7 +22,7 @@ func ordinalOf(p *corev1.Pod) (set string, ordinal int) {
 	if m == nil {
 		return "", -1
 	}
-	n, err := strconv.ParseInt(m[2], 10, 32)
+	n, err := strconv.ParseUint(m[2], 10, 32) // start + replicas can exceed an int32
 	if err != nil {
 		return "", -1
 	}
@@ -123,6 +123,9 @@ func claimOwners(s *appsv1.StatefulSet, pod *corev1.Pod, condemned bool, have []
 	if wantPod {
 		wantSet = false
 	}
+	if otherController(s, pod, have) != nil {
+		wantSet, wantPod = false, false
+	}
 	next := slices.DeleteFunc(slices.Clone(have), func(r metav1.OwnerReference) bool {
 		return r.UID == s.UID && !wantSet || pod != nil && r.UID == pod.UID && !wantPod
 	})
@@ -137,7 +140,7 @@ func claimOwners(s *appsv1.StatefulSet, pod *corev1.Pod, condemned bool, have []
 		add(*metav1.NewControllerRef(s, gvk))
 	}
 	if wantPod && pod != nil && pod.UID != "" {
-		add(metav1.OwnerReference{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID})
+		add(*metav1.NewControllerRef(pod, corev1.SchemeGroupVersion.WithKind("Pod")))
 	}
 	return next, changed
 }

@@ -5,6 +5,7 @@
 package statefulset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	appslisters "k8s.io/client-go/listers/apps/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/utils/ptr"
@@ -33,6 +35,8 @@ type Controller struct {
 	sets    appslisters.StatefulSetLister
 	claims  corelisters.PersistentVolumeClaimLister
 	pods    ownership.Index[*corev1.Pod]
+	owned   ownership.Index[*corev1.PersistentVolumeClaim]
+	pace    *controller.Pace[controller.Key]
 	history history.Store
 	control ownership.Pods
 	writes  *controller.Writes[controller.Key]
@@ -45,12 +49,15 @@ func New(cfg controller.Config) (*Controller, error) {
 	c := &Controller{cfg: cfg, sets: apps.StatefulSets().Lister(), claims: core.PersistentVolumeClaims().Lister(),
 		control: ownership.Pods{Client: cfg.Client, Events: cfg.Events}, writes: controller.NewWrites[controller.Key](cfg.Clock)}
 	c.loop = controller.NewLoop(name, 5, cfg.Clock, cfg.Logger, c.reconcile)
-	var err1, err2 error
+	c.pace = controller.NewPace[controller.Key](cfg.Clock)
+	var err1, err2, err3 error
+	c.owned, err3 = ownership.NewIndex[*corev1.PersistentVolumeClaim](core.PersistentVolumeClaims().Informer())
 	c.pods, err1 = ownership.NewIndex[*corev1.Pod](core.Pods().Informer())
 	revisions, err2 := ownership.NewIndex[*appsv1.ControllerRevision](apps.ControllerRevisions().Informer())
 	c.history = history.Store{Client: cfg.Client, Index: revisions}
 	c.loop.Needs(core.PersistentVolumeClaims().Informer().HasSynced, apps.ControllerRevisions().Informer().HasSynced)
-	return c, errors.Join(err1, err2,
+	return c, errors.Join(err1, err2, err3,
+		controller.Watch(c.loop, core.PersistentVolumeClaims().Informer(), controller.OnEach(c.claimChanged)),
 		controller.Watch(c.loop, apps.StatefulSets().Informer(), controller.Enqueue[*appsv1.StatefulSet](c.loop)),
 		controller.Watch(c.loop, core.Pods().Informer(), controller.Handlers[*corev1.Pod]{
 			Added: c.podChanged, Deleted: c.podChanged,
@@ -88,6 +95,8 @@ func (c *Controller) podChanged(p *corev1.Pod) {
 func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Duration, error) {
 	set, err := c.sets.StatefulSets(key.Namespace).Get(key.Name)
 	if apierrors.IsNotFound(err) {
+		c.writes.Forget(key)
+		c.pace.Reset(key)
 		return 0, nil
 	}
 	if err != nil {
@@ -95,6 +104,9 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	}
 	if c.writes.Behind(key, set) {
 		return 0, nil
+	}
+	if wait := c.pace.Wait(key, int(set.Status.Replicas)); wait > 0 {
+		return wait, nil
 	}
 	sel, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
 	if err != nil {
@@ -111,11 +123,17 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	if err != nil || update == nil {
 		return 0, err
 	}
-	candidates := c.pods.OwnedBy(set.UID)
-	for _, p := range c.pods.Orphans(set.Namespace) {
-		if name, o := ordinalOf(p); o >= 0 && name == set.Name {
+	var candidates, misnamed []*corev1.Pod
+	for _, p := range append(c.pods.Dependents(set), c.pods.Orphans(set.Namespace)...) {
+		if _, o := ordinalOf(p); o >= 0 && p.Name == nameOf(set, o) {
 			candidates = append(candidates, p)
+		} else {
+			misnamed = append(misnamed, p)
 		}
+	}
+	release := ownership.Claim[*corev1.Pod]{Owner: set, Kind: gvk, Selector: labels.Nothing(), Live: live, Patch: c.control.Patch}
+	if _, err := release.All(ctx, misnamed); err != nil {
+		return 0, err
 	}
 	claim := ownership.Claim[*corev1.Pod]{Owner: set, Kind: gvk, Selector: sel, Live: live, Patch: c.control.Patch}
 	pods, err := claim.All(ctx, candidates)
@@ -125,7 +143,13 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	s := state{set: set, pods: pods, current: current.Name, update: update.Name, collisions: set.Status.CollisionCount, now: c.cfg.Clock.Now()}
 	p := decide(s)
 	actErr := c.act(ctx, s, p, current, update)
+	if actErr != nil {
+		c.pace.Reset(key)
+	}
 	status, again := statusOf(s, p.remove)
+	if p.postponed {
+		again = time.Second
+	}
 	if !equality.Semantic.DeepEqual(set.Status, status) {
 		next := set.DeepCopy()
 		next.Status = status
@@ -178,10 +202,13 @@ func (c *Controller) revisions(ctx context.Context, set *appsv1.StatefulSet, all
 }
 
 func (c *Controller) act(ctx context.Context, s state, p plan, current, update *appsv1.ControllerRevision) error {
-	for _, pod := range p.condemned {
-		if err := c.keepClaims(ctx, s.set, pod, true); err != nil {
-			return err
-		}
+	if s.set.DeletionTimestamp != nil {
+		return nil // an owner reference added now would undo the orphaning of a claim
+	}
+	// Claims must have the right owners before any pod is deleted.
+	retentionErr := c.applyRetention(ctx, s)
+	if retentionErr != nil {
+		p.remove = nil
 	}
 	templates := map[string]*corev1.PodTemplateSpec{}
 	for _, r := range []*appsv1.ControllerRevision{current, update} {
@@ -191,10 +218,15 @@ func (c *Controller) act(ctx context.Context, s state, p plan, current, update *
 		}
 		templates[r.Name] = t
 	}
-	_, err1 := ownership.Parallel(len(p.create), func(i int) error {
+	waiting := make([]error, len(p.create))
+	_, err1 := ownership.SlowStart(c.control.Allowance(s.set, s.pods, len(p.create)), func(i int) error {
 		o := p.create[i]
 		revision := s.revisionFor(o)
-		return c.create(ctx, s.set, newPod(s.set, templates[revision], revision, o), o)
+		err := c.create(ctx, s.set, newPod(s.set, templates[revision], revision, o), o)
+		if errors.Is(err, controller.ErrStale) { // one pod that waits for its claim does not stop the others
+			waiting[i], err = err, nil
+		}
+		return err
 	})
 	_, err2 := ownership.Parallel(len(p.fix), func(i int) error { return c.fix(ctx, s.set, p.fix[i]) })
 	_, err3 := ownership.Parallel(len(p.remove), func(i int) error {
@@ -202,17 +234,15 @@ func (c *Controller) act(ctx context.Context, s state, p plan, current, update *
 		err := c.cfg.Client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(pod.UID)}})
 		return c.tell(s.set, pod, "delete", err)
 	})
-	for _, pod := range s.pods { // what pods wait for, and the retention policy
-		if _, o := ordinalOf(pod); o < startOrdinal(s.set) || o >= startOrdinal(s.set)+replicas(s.set) {
-			continue
-		}
-		if pod.Status.Phase == corev1.PodPending || s.set.Generation != s.set.Status.ObservedGeneration {
-			if err := c.keepClaims(ctx, s.set, pod, false); err != nil {
-				return errors.Join(err1, err2, err3, err)
+	errs := errors.Join(retentionErr, cmp.Or(waiting...), err1, err2, err3)
+	for _, pod := range s.pods {
+		if _, o := ordinalOf(pod); inRange(s.set, o) && pod.Status.Phase == corev1.PodPending && pod.DeletionTimestamp == nil {
+			if err := c.makeClaims(ctx, s.set, o); err != nil {
+				return errors.Join(errs, err)
 			}
 		}
 	}
-	return errors.Join(err1, err2, err3)
+	return errs
 }
 
 // tell records an event as upstream words it, and forgives what is done already.
@@ -233,6 +263,11 @@ func (c *Controller) tell(set *appsv1.StatefulSet, pod *corev1.Pod, verb string,
 
 // create makes a pod's claims, then the pod.
 func (c *Controller) create(ctx context.Context, set *appsv1.StatefulSet, pod *corev1.Pod, ordinal int) error {
+	for _, claim := range c.existingClaims(set, ordinal) {
+		if ownedByEarlierPod(set, claim, pod) {
+			return fmt.Errorf("claim %s awaits deletion after a scale-down: %w", claim.Name, controller.ErrStale)
+		}
+	}
 	if err := c.makeClaims(ctx, set, ordinal); err != nil {
 		return err
 	}
@@ -258,35 +293,6 @@ func (c *Controller) makeClaims(ctx context.Context, set *appsv1.StatefulSet, or
 		} else if !apierrors.IsAlreadyExists(err) {
 			c.cfg.Events.Eventf(set, corev1.EventTypeWarning, "FailedCreate", "create Claim %s for Pod %s in StatefulSet %s failed error: %v", want.Name, nameOf(set, ordinal), set.Name, err)
 			return fmt.Errorf("creating claim %s: %w", want.Name, err)
-		}
-	}
-	return nil
-}
-
-// keepClaims makes missing claims of a pod and sets who owns them.
-func (c *Controller) keepClaims(ctx context.Context, set *appsv1.StatefulSet, pod *corev1.Pod, condemned bool) error {
-	_, ordinal := ordinalOf(pod)
-	if !condemned && pod.DeletionTimestamp == nil {
-		if err := c.makeClaims(ctx, set, ordinal); err != nil {
-			return err
-		}
-	}
-	for _, want := range claims(set, ordinal) {
-		have, err := c.claims.PersistentVolumeClaims(set.Namespace).Get(want.Name)
-		if apierrors.IsNotFound(err) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("reading claim %s: %w", want.Name, err)
-		}
-		owners, changed := claimOwners(set, pod, condemned, have.OwnerReferences)
-		if !changed {
-			continue
-		}
-		next := have.DeepCopy()
-		next.OwnerReferences = owners
-		if _, err := c.cfg.Client.CoreV1().PersistentVolumeClaims(set.Namespace).Update(ctx, next, metav1.UpdateOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("setting owners of claim %s: %w", next.Name, err)
 		}
 	}
 	return nil

@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
+	"k8s.io/utils/ptr"
 
 	"github.com/skiff-k8s/skiff/controllers/controller"
-	"github.com/skiff-k8s/skiff/controllers/ownership"
 )
 
 const (
@@ -59,7 +59,7 @@ func NewClaims(cfg controller.Config) (*Claims, error) {
 		controller.Watch(c.loop, core.PersistentVolumeClaims().Informer(), controller.Enqueue[*corev1.PersistentVolumeClaim](c.loop)),
 		controller.Watch(c.loop, core.Pods().Informer(), controller.Handlers[*corev1.Pod]{
 			Updated: func(old, p *corev1.Pod) {
-				if ownership.Ended(p) && !ownership.Ended(old) {
+				if shutDown(p) && !shutDown(old) {
 					c.freed(p)
 				}
 			},
@@ -84,6 +84,11 @@ func claimsOf(p *corev1.Pod) []string {
 		}
 	}
 	return out
+}
+
+// shutDown reports whether only finalizers keep a deleted pod.
+func shutDown(p *corev1.Pod) bool {
+	return p.DeletionTimestamp != nil && ptr.Deref(p.DeletionGracePeriodSeconds, 1) == 0
 }
 
 func (c *Claims) freed(p *corev1.Pod) {
@@ -116,7 +121,13 @@ func (c *Claims) reconcile(ctx context.Context, key controller.Key) (time.Durati
 // used asks the cache, then the server, which may know of a newer pod.
 func (c *Claims) used(ctx context.Context, claim *corev1.PersistentVolumeClaim) (bool, error) {
 	uses := func(p *corev1.Pod) bool {
-		return !ownership.Ended(p) && p.Spec.NodeName != "" && slices.Contains(claimsOf(p), claim.Name)
+		return p.Spec.NodeName != "" && slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool {
+			if v.Ephemeral != nil {
+				// A pod that is deleted in the foreground waits for this claim.
+				return !shutDown(p) && ephemeral.VolumeClaimName(p, &v) == claim.Name && metav1.IsControlledBy(claim, p)
+			}
+			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
+		})
 	}
 	cached, err := c.pods.Pods(claim.Namespace).List(labels.Everything())
 	if err != nil {

@@ -7,6 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
+	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +25,7 @@ import (
 	"github.com/skiff-k8s/skiff/controllers/bynode"
 	"github.com/skiff-k8s/skiff/controllers/controller"
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 // Controller evicts by taints.
@@ -35,14 +39,14 @@ type Controller struct {
 	mu sync.Mutex
 	// since is when we first saw a pod with taints that it tolerates for a while: taints
 	// of others may not say when they were added.
-	since map[types.UID]time.Time
+	since map[types.UID]map[string]time.Time
 }
 
 // New makes the controller.
 func New(cfg controller.Config) (*Controller, error) {
 	const name = "taint-eviction-controller"
 	core := cfg.Informers.Core().V1()
-	c := &Controller{cfg: cfg, nodes: core.Nodes().Lister(), list: core.Pods().Lister(), since: map[types.UID]time.Time{}}
+	c := &Controller{cfg: cfg, nodes: core.Nodes().Lister(), list: core.Pods().Lister(), since: map[types.UID]map[string]time.Time{}}
 	c.loop = controller.NewLoop(name, 8, cfg.Clock, cfg.Logger, c.reconcile)
 	var err error
 	if c.pods, err = bynode.New(core.Pods().Informer()); err != nil {
@@ -64,7 +68,7 @@ func New(cfg controller.Config) (*Controller, error) {
 		controller.Watch(c.loop, core.Pods().Informer(), controller.Handlers[*corev1.Pod]{
 			Added: c.podChanged,
 			Updated: func(old, p *corev1.Pod) {
-				if old.Spec.NodeName != p.Spec.NodeName || len(old.Spec.Tolerations) != len(p.Spec.Tolerations) {
+				if old.Spec.NodeName != p.Spec.NodeName || !reflect.DeepEqual(old.Spec.Tolerations, p.Spec.Tolerations) {
 					c.podChanged(p)
 				}
 			},
@@ -120,7 +124,7 @@ func Bearable(taints []corev1.Taint, tolerations []corev1.Toleration) time.Durat
 			}
 			tolerated = true
 			if t.TolerationSeconds != nil {
-				d := max(0, time.Duration(*t.TolerationSeconds)*time.Second)
+				d := max(0, saturate.Seconds(*t.TolerationSeconds))
 				if least < 0 || d < least {
 					least = d
 				}
@@ -166,28 +170,54 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 		return 0, nil
 	}
 	if bears > 0 {
-		now := c.cfg.Clock.Now()
-		c.mu.Lock()
-		since, ok := c.since[p.UID]
-		if !ok {
-			since = now
-			// What was added before a restart of ours counts from then.
-			for _, t := range taints {
-				if t.TimeAdded != nil && t.TimeAdded.Time.Before(since) {
-					since = t.TimeAdded.Time
-				}
-			}
-			if p.Status.StartTime != nil && since.Before(p.Status.StartTime.Time) {
-				since = p.Status.StartTime.Time
-			}
-			c.since[p.UID] = since
-		}
-		c.mu.Unlock()
-		if left := since.Add(bears).Sub(now); left > 0 {
+		if left := c.remaining(p, taints); left > 0 {
 			return left, nil
 		}
 	}
 	return 0, c.evict(ctx, p)
+}
+
+// remaining returns the time until the first of a pod's tolerations expires. Each counts from
+// when the pod met that taint.
+func (c *Controller) remaining(p *corev1.Pod, taints []corev1.Taint) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, left := c.cfg.Clock.Now(), time.Duration(math.MaxInt64)
+	met := map[string]time.Time{}
+	for i, t := range taints {
+		tolerated := Bearable(taints[i:i+1], p.Spec.Tolerations)
+		if tolerated < 0 {
+			continue
+		}
+		key := t.Key
+		if key == corev1.TaintNodeUnreachable { // a failing node alternates between the two
+			key = corev1.TaintNodeNotReady
+		}
+		since, ok := c.since[p.UID][key]
+		if !ok {
+			since = now
+			if t.TimeAdded != nil && t.TimeAdded.Time.Before(now) {
+				since = slices.MaxFunc([]time.Time{t.TimeAdded.Time, arrival(p)}, time.Time.Compare)
+			}
+		}
+		met[key] = since
+		left = min(left, since.Add(tolerated).Sub(now))
+	}
+	c.since[p.UID] = met
+	return left
+}
+
+// arrival returns when a pod came to its node.
+func arrival(p *corev1.Pod) time.Time {
+	if p.Status.StartTime != nil {
+		return p.Status.StartTime.Time
+	}
+	for _, cond := range p.Status.Conditions {
+		if cond.Type == corev1.PodScheduled && !cond.LastTransitionTime.IsZero() {
+			return cond.LastTransitionTime.Time
+		}
+	}
+	return p.CreationTimestamp.Time
 }
 
 func (c *Controller) evict(ctx context.Context, p *corev1.Pod) error {

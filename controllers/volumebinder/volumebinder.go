@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -55,7 +54,7 @@ func New(cfg controller.Config) (*Controller, error) {
 	c.volumes = controller.NewLoop(name, 1, cfg.Clock, cfg.Logger, c.volume)
 	c.byClaim = core.PersistentVolumes().Informer().GetIndexer()
 	return c, errors.Join(
-		core.PersistentVolumes().Informer().AddIndexers(cache.Indexers{claimIndex: claimOf}),
+		controller.AddIndexers(core.PersistentVolumes().Informer(), cache.Indexers{claimIndex: claimOf}),
 		controller.Watch(c.claims, core.PersistentVolumeClaims().Informer(), controller.OnEach(func(p *corev1.PersistentVolumeClaim) {
 			c.claims.Add(controller.KeyOf(p))
 			if p.Spec.VolumeName != "" {
@@ -140,6 +139,10 @@ func (c *Controller) claim(ctx context.Context, key controller.Key) (time.Durati
 		return 0, c.find(ctx, p)
 	}
 	v, err := c.pvs.Get(p.Spec.VolumeName)
+	if p.Annotations[volume.AnnBindCompleted] != "" && (err != nil || !volume.IsVolumeBoundToClaim(v, p)) {
+		// A cache that is behind must not mark the claim as lost.
+		v, err = c.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, p.Spec.VolumeName, metav1.GetOptions{})
+	}
 	if apierrors.IsNotFound(err) {
 		if p.Annotations[volume.AnnBindCompleted] != "" {
 			return 0, c.lost(ctx, p, "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!")
@@ -150,6 +153,8 @@ func (c *Controller) claim(ctx context.Context, key controller.Key) (time.Durati
 		return 0, fmt.Errorf("reading volume: %w", err)
 	}
 	switch r := v.Spec.ClaimRef; {
+	case r == nil && p.Annotations[volume.AnnBindCompleted] == "" && mismatch(p, v) != "":
+		c.cfg.Events.Eventf(p, corev1.EventTypeWarning, "VolumeMismatch", "Cannot bind to requested volume %q: %s", v.Name, mismatch(p, v))
 	case r == nil, volume.IsVolumeBoundToClaim(v, p):
 		return 0, c.bind(ctx, p, v)
 	case p.Annotations[volume.AnnBindCompleted] != "":
@@ -176,11 +181,7 @@ func (c *Controller) find(ctx context.Context, p *corev1.PersistentVolumeClaim) 
 	if err != nil {
 		return fmt.Errorf("listing volumes: %w", err)
 	}
-	slices.SortFunc(all, func(a, b *corev1.PersistentVolume) int {
-		x, y := a.Spec.Capacity[corev1.ResourceStorage], b.Spec.Capacity[corev1.ResourceStorage]
-		return x.Cmp(y)
-	})
-	v, err := volume.FindMatchingVolume(p, all, nil, nil, delay, false)
+	v, err := bestMatch(p, all, delay)
 	if err != nil {
 		return fmt.Errorf("matching volumes: %w", err)
 	}
@@ -294,6 +295,7 @@ func (c *Controller) phase(ctx context.Context, p *corev1.PersistentVolumeClaim,
 	} else {
 		next.Status.AccessModes = v.Spec.AccessModes
 		if p.Status.Phase != corev1.ClaimBound { // later it is the resizer's
+			next.Status.CurrentVolumeAttributesClassName = v.Spec.VolumeAttributesClassName
 			next.Status.Capacity = corev1.ResourceList{corev1.ResourceStorage: v.Spec.Capacity[corev1.ResourceStorage]}
 		}
 	}
@@ -339,12 +341,7 @@ func (c *Controller) volume(ctx context.Context, key controller.Key) (time.Durat
 	}
 	switch {
 	case apierrors.IsNotFound(err) || err == nil && p.UID != r.UID:
-		if v.Status.Phase != corev1.VolumeFailed {
-			_, err = c.volumePhase(ctx, v, corev1.VolumeReleased, "")
-		} else {
-			err = nil
-		}
-		return 0, err
+		return 0, c.release(ctx, v)
 	case err != nil:
 		return 0, fmt.Errorf("reading claim: %w", err)
 	case p.Spec.VolumeName == "":
@@ -352,12 +349,14 @@ func (c *Controller) volume(ctx context.Context, key controller.Key) (time.Durat
 	case p.Spec.VolumeName == v.Name:
 		_, err := c.volumePhase(ctx, v, corev1.VolumeBound, "")
 		return 0, err
+	default:
+		return 0, c.unbind(ctx, v)
 	}
 	return 0, nil
 }
 
 func (c *Controller) volumePhase(ctx context.Context, v *corev1.PersistentVolume, phase corev1.PersistentVolumePhase, message string) (*corev1.PersistentVolume, error) {
-	if v.Status.Phase == phase && v.Status.Message == message {
+	if v.Status.Phase == phase {
 		return v, nil
 	}
 	next := v.DeepCopy()
