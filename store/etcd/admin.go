@@ -75,10 +75,17 @@ type MemberInfo struct {
 }
 
 // Members are those of the cluster, by name.
-func (a *Admin) Members(ctx context.Context) ([]MemberInfo, error) {
+func (a *Admin) Members(ctx context.Context) ([]MemberInfo, error) { return a.members(ctx) }
+
+// KnownMembers is like Members but needs no quorum, so the result can be outdated.
+func (a *Admin) KnownMembers(ctx context.Context) ([]MemberInfo, error) {
+	return a.members(ctx, clientv3.WithSerializable())
+}
+
+func (a *Admin) members(ctx context.Context, opts ...clientv3.OpOption) ([]MemberInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := a.client.MemberList(ctx)
+	list, err := a.client.MemberList(ctx, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("list etcd's members: %w", a.reason(err))
 	}
@@ -96,7 +103,7 @@ func (a *Admin) reason(err error) error {
 	case errors.Is(err, rpctypes.ErrNoLeader), errors.Is(err, rpctypes.ErrTimeoutDueToLeaderFail), errors.Is(err, rpctypes.ErrTimeoutDueToConnectionLost), errors.Is(err, rpctypes.ErrTimeout):
 		return fmt.Errorf("etcd has lost its quorum: more than half of its members must run and reach each other (%w)", err)
 	case errors.Is(err, rpctypes.ErrUnhealthy), errors.Is(err, rpctypes.ErrMemberNotEnoughStarted):
-		return fmt.Errorf("too few of etcd's members would be left that are well: start those that are down first (%w)", err)
+		return fmt.Errorf("too few healthy etcd members would remain: start the stopped members first (%w)", err)
 	case errors.Is(err, context.DeadlineExceeded), unavailable(err):
 		return fmt.Errorf("etcd at %s does not answer: it is not running, or has lost its quorum (%w)", strings.Join(a.client.Endpoints(), ", "), err)
 	}
@@ -122,6 +129,8 @@ type Status struct {
 	RaftIndex  uint64
 	// Errors are alarms: of space, or of data that differs from other members'.
 	Errors []string
+	// DBSizeInUse is DBSize without the space that defragmentation reclaims. Quota limits DBSize.
+	DBSizeInUse, Quota int64
 }
 
 // Status asks the member at one URL.
@@ -130,9 +139,23 @@ func (a *Admin) Status(ctx context.Context, url string) (Status, error) {
 	defer cancel()
 	r, err := a.client.Status(ctx, url)
 	if err != nil {
-		return Status{}, fmt.Errorf("ask etcd's member at %s: %w", url, err)
+		return Status{}, fmt.Errorf("get the status of the etcd member at %s: %w", url, err)
 	}
-	return Status{ID: r.Header.MemberId, Leader: r.Leader, Version: r.Version, DBSize: r.DbSize, Revision: r.Header.Revision, RaftIndex: r.RaftIndex, Errors: r.Errors}, nil
+	return Status{ID: r.Header.MemberId, Leader: r.Leader, Version: r.Version, DBSize: r.DbSize, Revision: r.Header.Revision, RaftIndex: r.RaftIndex, Errors: r.Errors,
+		DBSizeInUse: r.DbSizeInUse, Quota: r.DbSizeQuota}, nil
+}
+
+// defragTimeout is enough to rewrite a full database on a slow disk.
+const defragTimeout = 10 * time.Minute
+
+// Defragment shrinks the database file of the member at one URL, which blocks its requests meanwhile.
+func (a *Admin) Defragment(ctx context.Context, url string) error {
+	ctx, cancel := context.WithTimeout(ctx, defragTimeout)
+	defer cancel()
+	if _, err := a.client.Defragment(ctx, url); err != nil {
+		return fmt.Errorf("defragment the etcd member at %s: %w", url, a.reason(err))
+	}
+	return nil
 }
 
 // Snapshot copies the database of the member that answers: its pages and then their SHA-256.

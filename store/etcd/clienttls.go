@@ -21,7 +21,7 @@ func (c *ClientConfig) tls() (*tls.Config, error) {
 	}
 	if !secure {
 		if c.CAFile != "" || c.CertFile != "" {
-			return nil, fmt.Errorf("--etcd-servers %s: --etcd-cafile and --etcd-certfile are of use for https:// only", c.Endpoints[0])
+			return nil, fmt.Errorf("--etcd-servers %s: --etcd-cafile and --etcd-certfile apply to https:// only", c.Endpoints[0])
 		}
 		return nil, nil
 	}

@@ -45,6 +45,11 @@ type Config struct {
 	Quorum *Quorum
 	// Socket is a unix socket that serves etcd's client API to root of this host; empty: none.
 	Socket string
+	// StateFile is a file outside DataDir that records whether the member has served, so that
+	// the loss of the whole directory is detected. It is optional.
+	StateFile string
+	// HashInterval is the time between comparisons with the other members (default 1 minute).
+	HashInterval time.Duration
 }
 
 const (
@@ -68,6 +73,9 @@ func (c *Config) complete() error {
 	}
 	if c.CompactInterval == 0 {
 		c.CompactInterval = defaultCompactInterval
+	}
+	if c.HashInterval <= 0 {
+		c.HashInterval = defaultHashInterval
 	}
 	if c.QuotaBytes == 0 {
 		c.QuotaBytes = defaultQuota

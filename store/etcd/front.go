@@ -72,7 +72,7 @@ func listen(c Config) (_ *front, err error) {
 	server := q.serverTLS()
 	conf, err := server.ServerConfig()
 	if err != nil {
-		return nil, fmt.Errorf("certificate of etcd's clients' port: %w", err)
+		return nil, fmt.Errorf("load the etcd server certificate: %w", err)
 	}
 	l, err := net.Listen("tcp", q.Client.String())
 	if err != nil {
@@ -86,17 +86,17 @@ func listen(c Config) (_ *front, err error) {
 const peerReadTimeout = 5 * time.Minute
 
 // servePeers answers other members, without which there is no quorum.
-func (f *front) servePeers(etcd *etcdserver.EtcdServer) {
+func (f *front) servePeers(etcd *etcdserver.EtcdServer, guard func(http.Handler) http.Handler) {
 	if f.peer == nil {
 		return
 	}
 	f.peers = &http.Server{
-		Handler: etcdhttp.NewPeerHandler(etcd.Logger(), etcd), ReadTimeout: peerReadTimeout,
+		Handler: guard(etcdhttp.NewPeerHandler(etcd.Logger(), etcd)), ReadTimeout: peerReadTimeout,
 		ErrorLog: log.New(io.Discard, "", 0), // of strangers
 	}
 	f.serving.Go(func() {
 		if err := f.peers.Serve(f.peer); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			f.log.Error("serving etcd's members ended", "err", err)
+			f.log.Error("the etcd peer listener failed", "err", err)
 		}
 	})
 }
@@ -108,7 +108,7 @@ func (f *front) serveClients(etcd *etcdserver.EtcdServer) {
 		f.servers = append(f.servers, s)
 		f.serving.Go(func() {
 			if err := s.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-				f.log.Error("serving etcd's clients ended", "address", l.Addr(), "err", err)
+				f.log.Error("the etcd client listener failed", "address", l.Addr(), "err", err)
 			}
 		})
 	}

@@ -121,7 +121,7 @@ func (s *kv) Create(ctx context.Context, key string, value []byte, ttl time.Dura
 	case rev == 0:
 		// The key was there for the comparison and gone for the read, which one
 		// transaction rules out.
-		return 0, fmt.Errorf("create %q: %w", key, errors.New("etcd contradicts itself"))
+		return 0, fmt.Errorf("create %q: %w", key, errors.New("inconsistent response from etcd"))
 	}
 	return rev, nil
 }

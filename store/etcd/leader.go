@@ -45,28 +45,36 @@ func (l *local) led(ctx context.Context) error {
 	}
 }
 
-func (l *local) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (l *local) Range(ctx context.Context, r *pb.RangeRequest) (_ *pb.RangeResponse, err error) {
+	defer l.server.failOnPanic(&err)
 	if err := l.led(ctx); err != nil {
 		return nil, err
 	}
 	return l.EtcdServer.Range(ctx, r)
 }
 
-func (l *local) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (l *local) Txn(ctx context.Context, r *pb.TxnRequest) (_ *pb.TxnResponse, err error) {
+	defer l.server.failOnPanic(&err)
 	if err := l.led(ctx); err != nil {
 		return nil, notDone{err}
 	}
-	return l.EtcdServer.Txn(ctx, r)
+	resp, err := l.EtcdServer.Txn(ctx, r)
+	if resp.GetSucceeded() && len(r.Success) > 0 {
+		l.server.upkeep.noteWrite(len(r.Success[0].GetRequestPut().GetValue()))
+	}
+	return resp, err
 }
 
-func (l *local) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+func (l *local) Compact(ctx context.Context, r *pb.CompactionRequest) (_ *pb.CompactionResponse, err error) {
+	defer l.server.failOnPanic(&err)
 	if err := l.led(ctx); err != nil {
 		return nil, notDone{err}
 	}
 	return l.EtcdServer.Compact(ctx, r)
 }
 
-func (l *local) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+func (l *local) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (_ *pb.LeaseGrantResponse, err error) {
+	defer l.server.failOnPanic(&err)
 	if err := l.led(ctx); err != nil {
 		return nil, err
 	}

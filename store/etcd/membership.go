@@ -57,6 +57,31 @@ func (s *Server) enlist(ctx context.Context) (types.URLsMap, error) {
 	}
 }
 
+// prepareDataDir verifies the data directory. A member that joined and has lost all its data may
+// join again, provided that the cluster is running and has removed it.
+func (s *Server) prepareDataDir(ctx context.Context) error {
+	problem := s.cfg.dir().prepare()
+	q := s.cfg.Quorum
+	if !errors.Is(problem, ErrDataMissing) || q == nil || len(q.Join) == 0 {
+		return problem
+	}
+	admin, err := Dial(q.Access(), q.Join...)
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
+	defer cancel()
+	list, err := admin.client.MemberList(ctx)
+	if err != nil {
+		return problem
+	}
+	if _, err := place(list.Members, s.cfg.Name, q.peerURL()); err != nil {
+		return problem
+	}
+	return s.cfg.dir().setState(StateNew)
+}
+
 // errPassing marks what may be otherwise in a moment.
 var errPassing = errors.New("join etcd")
 
@@ -80,9 +105,9 @@ func (s *Server) tryEnlist(ctx context.Context, admin *Admin) (types.URLsMap, er
 	case err == nil:
 		return urlsByName(added.Members, s.cfg.Name, own)
 	case errors.Is(err, rpctypes.ErrTooManyLearners):
-		return nil, fmt.Errorf("%w: another member joins just now, and etcd takes one at a time: %s", errPassing, learners(list.Members))
+		return nil, fmt.Errorf("%w: another member is joining, and etcd adds one at a time: %s", errPassing, learners(list.Members))
 	case errors.Is(err, rpctypes.ErrUnhealthy), errors.Is(err, rpctypes.ErrMemberNotEnoughStarted), errors.Is(err, rpctypes.ErrNoLeader), unavailable(err), errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("%w: its members are not well enough to take one more: %w", errPassing, err)
+		return nil, fmt.Errorf("%w: the cluster is not healthy enough to add a member: %w", errPassing, err)
 	}
 	return nil, fmt.Errorf("join etcd: %w", err)
 }
@@ -151,7 +176,7 @@ func (s *Server) promote(ctx context.Context, etcd *etcdserver.EtcdServer) error
 		case errors.Is(err, membership.ErrIDNotFound):
 			// Removed while it joined: etcd is about to stop.
 		default:
-			s.cfg.Logger.Warn("becoming a voter of etcd failed; trying again", "err", err)
+			s.cfg.Logger.Warn("failed to promote the etcd learner; retrying", "err", err)
 		}
 		select {
 		case <-t.C():
@@ -164,13 +189,13 @@ func (s *Server) promote(ctx context.Context, etcd *etcdserver.EtcdServer) error
 	return nil
 }
 
-var errStopped = errors.New("etcd stopped by itself")
+var errStopped = errors.New("etcd stopped unexpectedly")
 
 // alone refuses to start one of several members as if there were no others: it would never
 // have a quorum, nor say why.
 func (s *Server) alone(etcd *etcdserver.EtcdServer) error {
 	if n := len(etcd.Cluster().Members()); s.cfg.Quorum == nil && n > 1 {
-		return fmt.Errorf("it is one of %d members, and is told to be alone: start it with its address and certificates as before", n)
+		return fmt.Errorf("it is one of %d members, but is configured as standalone: start it with its address and certificates as before", n)
 	}
 	return nil
 }
@@ -185,9 +210,9 @@ func (s *Server) settle(ctx context.Context, etcd *etcdserver.EtcdServer) error 
 	if own == nil || slices.Equal(own.PeerURLs, want) {
 		return nil
 	}
-	s.cfg.Logger.Info("telling etcd's members the new address", "was", own.PeerURLs, "is", want)
+	s.cfg.Logger.Info("updating the etcd peer URL", "was", own.PeerURLs, "is", want)
 	if _, err := etcd.UpdateMember(ctx, membership.Member{ID: own.ID, RaftAttributes: membership.RaftAttributes{PeerURLs: want}}); err != nil {
-		return fmt.Errorf("tell etcd's members the address %s: %w", want[0], err)
+		return fmt.Errorf("update the etcd peer URL to %s: %w", want[0], err)
 	}
 	return nil
 }

@@ -34,12 +34,12 @@ func (q *Quorum) check() error {
 		address netip.AddrPort
 	}{{"Peer", q.Peer}, {"Client", q.Client}} {
 		if !a.address.IsValid() || a.address.Addr().IsUnspecified() {
-			return fmt.Errorf("etcd: Quorum.%s %s is no address that other members can reach", a.field, a.address)
+			return fmt.Errorf("etcd: Quorum.%s %s is not an address that other members can reach", a.field, a.address)
 		}
 	}
 	for _, f := range []string{q.CAFile, q.PeerCert, q.PeerKey, q.ServerCert, q.ServerKey, q.ClientCert, q.ClientKey} {
 		if f == "" {
-			return errors.New("etcd: Quorum: a file of its certificates is not named")
+			return errors.New("etcd: Quorum: all certificate and key files must be set")
 		}
 		if _, err := os.Stat(f); err != nil {
 			return fmt.Errorf("etcd: certificates of the quorum: %w", err)

@@ -36,7 +36,7 @@ func checkRemoved(dir string) error {
 
 func markRemoved(dir string, now time.Time) error {
 	if err := os.WriteFile(filepath.Join(dir, removedFile), []byte(now.UTC().Format(time.RFC3339)), 0o600); err != nil {
-		return errors.Join(ErrRemoved, fmt.Errorf("note that: %w", err))
+		return errors.Join(ErrRemoved, fmt.Errorf("record the removal: %w", err))
 	}
 	return ErrRemoved
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -12,7 +13,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver"
-	"go.etcd.io/etcd/server/v3/features"
 	"go.etcd.io/etcd/server/v3/storage"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
@@ -27,8 +27,9 @@ import (
 // made it ready.
 type Server struct {
 	kv
-	cfg   Config
-	space spaceGuard
+	cfg    Config
+	space  spaceGuard
+	upkeep upkeep
 
 	ready   chan struct{}
 	ended   chan struct{} // closed when Run returns, or etcd has failed
@@ -41,7 +42,7 @@ type Server struct {
 // local is the running member.
 type local struct {
 	*etcdserver.EtcdServer
-	space *spaceGuard
+	server *Server
 
 	mu      sync.Mutex
 	quota   storage.Quota
@@ -57,17 +58,20 @@ func (l *local) room(r *pb.TxnRequest) bool {
 	return l.quota.Available(r)
 }
 
-func (l *local) watch(ctx context.Context, prefix string, from int64) (store.Watcher, error) {
-	return newLocalWatcher(ctx, l.Watchable(), l.StoppingNotify(), prefix, from)
+func (l *local) watch(ctx context.Context, prefix string, from int64) (_ store.Watcher, err error) {
+	defer l.server.failOnPanic(&err)
+	return newLocalWatcher(ctx, l.server, l.Watchable(), l.StoppingNotify(), prefix, from)
 }
 
-func (l *local) writable(r *pb.TxnRequest) error {
+func (l *local) writable(r *pb.TxnRequest) (err error) {
+	defer l.server.failOnPanic(&err)
 	// etcd's own check comes after the write has been applied.
 	if r.Success[0].GetRequestPut() != nil && !l.room(r) {
-		return fmt.Errorf("%w: the database has reached its quota of %d MiB: delete objects, compact and defragment",
+		l.server.upkeep.noteRejection()
+		return fmt.Errorf("%w: the database has reached its quota of %d MiB: writes resume once space is reclaimed; if this persists, delete objects",
 			store.ErrNoSpace, l.Cfg.QuotaBackendBytes>>20)
 	}
-	return l.space.check()
+	return l.server.space.check()
 }
 
 // New prepares a member; nothing is touched before Run.
@@ -82,6 +86,7 @@ func New(c Config) (*Server, error) {
 		failure: make(chan error, 1),
 		space:   spaceGuard{dir: c.DataDir, reserve: c.ReserveBytes, now: c.Clock.Now, free: freeSpace},
 	}
+	s.upkeep.server, s.upkeep.wake = s, make(chan struct{}, 1)
 	s.kv.conn = s.connect
 	s.kv.leases.now = c.Clock.Now
 	return s, nil
@@ -120,6 +125,10 @@ func (s *Server) explain(err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%w: the disk of %s is full: free some space and start again (%v)", store.ErrNoSpace, s.cfg.DataDir, err)
 	}
+	// Raft reports this way that the leader knows of entries which this member has lost.
+	if strings.Contains(err.Error(), "raft log corrupted, truncated, or lost") {
+		return &DataError{Dir: s.cfg.DataDir, Cause: err}
+	}
 	return err
 }
 
@@ -146,7 +155,7 @@ func (s *Server) Run(ctx context.Context) error {
 		unlock() // etcd's own locks still protect what a failed start left behind
 		return err
 	}
-	front.servePeers(etcd)
+	front.servePeers(etcd, s.guardHandler)
 	err = s.serve(ctx, etcd, front)
 	switch {
 	case errors.Is(err, errStopped):
@@ -177,8 +186,14 @@ func (s *Server) serve(ctx context.Context, etcd *etcdserver.EtcdServer, front *
 	var wg sync.WaitGroup
 	defer func() {
 		cancel()
-		wg.Wait()
+		done := make(chan struct{})
+		go func() { wg.Wait(); close(done) }()
+		select {
+		case <-done:
+		case <-s.ended: // etcd has failed, and calls into it may never return
+		}
 	}()
+	disagreed := make(chan error, 1)
 	made := make(chan error, 1)
 	wg.Go(func() { made <- s.makeReady(ctx, etcd, front) })
 	for {
@@ -195,9 +210,20 @@ func (s *Server) serve(ctx context.Context, etcd *etcdserver.EtcdServer, front *
 				}
 				c.run(ctx)
 			})
+			if s.cfg.QuotaBytes > 0 {
+				wg.Go(func() { s.upkeep.run(ctx) })
+			}
+			if s.cfg.Quorum != nil {
+				wg.Go(func() { disagreed <- s.monitorAgreement(ctx) })
+			}
+		case err := <-disagreed:
+			return err
 		case <-ctx.Done():
 			return nil
 		case err := <-s.failure:
+			if s.turned.Load() { // a request raced with the shutdown of a removed member
+				return errStopped
+			}
 			return failedError{err}
 		case <-etcd.StopNotify():
 			return errStopped
@@ -220,16 +246,26 @@ func (s *Server) makeReady(ctx context.Context, etcd *etcdserver.EtcdServer, fro
 	if err := s.promote(ctx, etcd); err != nil {
 		return err
 	}
+	etcd.Backend().ForceCommit() // an initialized member must have a complete database
+	if err := s.cfg.dir().setState(StateInitialized); err != nil {
+		return s.explain(err)
+	}
+	s.local = &local{EtcdServer: etcd, server: s}
+	front.serveClients(etcd) // members that start together compare their data through it
+	if err := s.awaitAgreement(ctx); err != nil {
+		return err
+	}
 	s.dropMap()
-	front.serveClients(etcd)
-	s.local = &local{EtcdServer: etcd, space: &s.space}
 	close(s.ready)
 	return nil
 }
 
 func (s *Server) dropMap() {
+	// An open transaction keeps a defragmentation from unmapping the file meanwhile.
+	tx := s.local.Backend().ConcurrentReadTx()
+	defer tx.RUnlock()
 	if err := dropMap(s.cfg.DataDir); err != nil {
-		s.cfg.Logger.Warn("giving memory back failed", "err", err)
+		s.cfg.Logger.Warn("failed to release database memory", "err", err)
 	}
 }
 
@@ -238,6 +274,9 @@ var setSegmentBytes = sync.OnceFunc(func() { wal.SegmentSizeBytes = walSegmentBy
 // start brings the member up, which reads the disk and may fail in any of etcd's ways.
 func (s *Server) start(ctx context.Context) (*etcdserver.EtcdServer, error) {
 	if err := s.space.check(); err != nil {
+		return nil, err
+	}
+	if err := s.prepareDataDir(ctx); err != nil {
 		return nil, err
 	}
 	var joined types.URLsMap
@@ -259,15 +298,10 @@ func (s *Server) start(ctx context.Context) (*etcdserver.EtcdServer, error) {
 	}
 	done := make(chan result, 1)
 	go func() {
-		existing := wal.Exist(cfg.WALDir())
+		defer s.failOnPanic(new(error))
 		etcd, err := etcdserver.NewServer(cfg)
 		if err == nil {
 			if err = s.alone(etcd); err != nil {
-				etcd.Cleanup()
-			}
-		}
-		if err == nil && existing && cfg.ServerFeatureGate.Enabled(features.InitialCorruptCheck) {
-			if err = etcd.CorruptionChecker().InitialCheck(); err != nil {
 				etcd.Cleanup()
 			}
 		}

@@ -16,6 +16,7 @@ import (
 
 // localWatcher reads the embedded member's own watch stream.
 type localWatcher struct {
+	server  *Server
 	ctx     context.Context
 	prefix  string
 	from    int64
@@ -29,9 +30,9 @@ type localWatcher struct {
 	wake      chan struct{}
 }
 
-func newLocalWatcher(ctx context.Context, kv mvcc.WatchableKV, stopped <-chan struct{}, prefix string, from int64) (*localWatcher, error) {
+func newLocalWatcher(ctx context.Context, server *Server, kv mvcc.WatchableKV, stopped <-chan struct{}, prefix string, from int64) (*localWatcher, error) {
 	w := &localWatcher{
-		ctx: ctx, prefix: prefix, from: from, stopped: stopped,
+		server: server, ctx: ctx, prefix: prefix, from: from, stopped: stopped,
 		stream: kv.NewWatchStream(),
 		closed: make(chan struct{}),
 		wake:   make(chan struct{}, 1),
@@ -53,7 +54,8 @@ func newLocalWatcher(ctx context.Context, kv mvcc.WatchableKV, stopped <-chan st
 const progressRetry = 10 * time.Millisecond
 
 // Next implements store.Watcher.
-func (w *localWatcher) Next(ctx context.Context) (store.Batch, error) {
+func (w *localWatcher) Next(ctx context.Context) (_ store.Batch, err error) {
+	defer w.server.failOnPanic(&err)
 	var retry <-chan time.Time
 	for {
 		select {
@@ -125,6 +127,7 @@ func (w *localWatcher) RequestProgress(ctx context.Context) error {
 
 // Close implements store.Watcher.
 func (w *localWatcher) Close() {
+	defer w.server.failOnPanic(new(error))
 	w.closeOnce.Do(func() {
 		close(w.closed)
 		w.stream.Close()

@@ -108,7 +108,7 @@ func testWatchFuture(t *testing.T, s store.Store) {
 	b := create(t, s, "/future/b", "1") // at rev+1: not wanted
 	c := create(t, s, "/future/c", "1")
 	if b != rev+1 {
-		t.Skipf("somebody else wrote meanwhile: revision %d follows %d", b, rev)
+		t.Fatalf("revision %d follows %d, want consecutive revisions", b, rev)
 	}
 	events := want(t, w, "put /future/c=1")
 	if events[0].KV.ModRevision != c {

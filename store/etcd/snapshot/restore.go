@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
@@ -22,6 +23,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // Restoration says what becomes of a snapshot.
@@ -54,6 +57,9 @@ func Restore(r Restoration) (err error) {
 	if !info.Checked && !r.SkipHash {
 		return fmt.Errorf("snapshot %s: %w", r.Snapshot, ErrNoHash)
 	}
+	if r.BumpRevision > math.MaxInt64/2-info.Revision {
+		return fmt.Errorf("restore to %s: bumping revision %d by %d would overflow; use a smaller value", r.DataDir, info.Revision, r.BumpRevision)
+	}
 	part := r.DataDir + ".part"
 	if err := os.RemoveAll(part); err != nil {
 		return fmt.Errorf("restore to %s: %w", r.DataDir, err)
@@ -69,10 +75,13 @@ func Restore(r Restoration) (err error) {
 	if err := r.fill(part, info.Revision); err != nil {
 		return err
 	}
+	if err := errors.Join(atomicfile.SyncDir(datadir.ToSnapDir(part)), atomicfile.SyncDir(part)); err != nil {
+		return err
+	}
 	if err := os.Rename(part, r.DataDir); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(r.DataDir))
+	return atomicfile.SyncDir(filepath.Dir(r.DataDir))
 }
 
 func copyDatabase(from, to string, hashed bool) error {
@@ -123,7 +132,7 @@ func (r *Restoration) fill(dir string, revision int64) error {
 	defer be.Close()
 	members := schema.NewMembershipBackend(quiet, be)
 	if err := members.TrimMembershipFromBackend(); err != nil {
-		return fmt.Errorf("forget the former members: %w", err)
+		return fmt.Errorf("remove the previous members: %w", err)
 	}
 	members.MustCreateBackendBuckets()
 	members.MustSaveMemberToBackend(member)
@@ -158,7 +167,7 @@ func writeLog(dir string, member *membership.Member, cluster uint64, voters *raf
 	}
 	w, err := wal.Create(quiet, datadir.ToWALDir(dir), head)
 	if err != nil {
-		return fmt.Errorf("make the log: %w", err)
+		return fmt.Errorf("create the write-ahead log: %w", err)
 	}
 	index, term := uint64(firstIndex), uint64(firstTerm)
 	err = w.Save(&raftpb.HardState{Term: &term, Vote: &id, Commit: &index},

@@ -8,6 +8,7 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -15,13 +16,13 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"time"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // sector divides the size of a database: what is left over is the hash.
@@ -29,46 +30,41 @@ const sector = 512
 
 // ErrNoHash says that a file has no hash behind its database, as a copy of a member's own
 // file has not.
-var ErrNoHash = errors.New("there is no hash behind the database, by which it could be checked")
+var ErrNoHash = errors.New("the file has no hash behind the database, so it cannot be verified")
 
 // Save writes what a member sends. The file is there whole or not at all; one of that name
 // from before is replaced.
 func Save(from io.Reader, path string) (size int64, err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".part-*")
+	err = atomicfile.Fill(path, 0o600, atomicfile.Durable, func(w io.Writer) (err error) {
+		size, err = copyVerified(w, from)
+		return err
+	})
 	if err != nil {
 		return 0, fmt.Errorf("save a snapshot: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
-		}
-	}()
-	size, err = io.Copy(f, from)
-	if err == nil && size%sector != sha256.Size {
-		err = errors.New("etcd sent it without a hash")
-	}
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = check(f.Name(), size)
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err == nil {
-		err = syncDir(filepath.Dir(path))
-	}
-	if err != nil {
-		return 0, fmt.Errorf("save a snapshot to %s: %w", path, err)
 	}
 	return size, nil
 }
 
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
+// copyVerified copies a snapshot and compares it with the hash at its end.
+func copyVerified(to io.Writer, from io.Reader) (size int64, err error) {
+	h, block := sha256.New(), make([]byte, 128*sector)
+	for from = io.TeeReader(from, to); ; {
+		n, err := io.ReadFull(from, block)
+		size += int64(n)
+		data := n - n%sector
+		h.Write(block[:data])
+		switch {
+		case err == nil:
+			continue
+		case !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
+			return 0, err
+		case n-data != sha256.Size:
+			return 0, ErrNoHash
+		case !bytes.Equal(block[data:n], h.Sum(nil)):
+			return 0, errors.New("the file is damaged: its content does not match its hash")
+		}
+		return size, nil
 	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // check compares a file with the hash at its end.
@@ -81,18 +77,8 @@ func check(path string, size int64) error {
 		return err
 	}
 	defer f.Close()
-	h := sha256.New()
-	if _, err := io.CopyN(h, f, size-sha256.Size); err != nil {
-		return err
-	}
-	want, err := io.ReadAll(f)
-	if err != nil {
-		return err
-	}
-	if !bytes.Equal(want, h.Sum(nil)) {
-		return errors.New("it is damaged: its content does not have the hash at its end")
-	}
-	return nil
+	_, err = copyVerified(io.Discard, f)
+	return err
 }
 
 // Info is what is in a snapshot.
@@ -117,7 +103,7 @@ func Status(path string) (Info, error) {
 		return info, fmt.Errorf("read a snapshot: %w", err)
 	}
 	if !st.Mode().IsRegular() {
-		return info, fmt.Errorf("read a snapshot: %s is no file", path)
+		return info, fmt.Errorf("read a snapshot: %s is not a regular file", path)
 	}
 	switch err := check(path, st.Size()); {
 	case err == nil:
@@ -125,20 +111,16 @@ func Status(path string) (Info, error) {
 	case !errors.Is(err, ErrNoHash):
 		return info, fmt.Errorf("snapshot %s: %w", path, err)
 	}
-	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
-	if err != nil {
-		return info, fmt.Errorf("snapshot %s is no database of etcd's: %w", path, err)
-	}
-	defer db.Close()
-	err = db.View(func(tx *bbolt.Tx) error {
-		if tx.Size() > st.Size() { // what is read beyond the end of a map ends the process
-			return fmt.Errorf("it is cut: it has %d bytes of %d", st.Size(), tx.Size())
+	err = View(path, func(tx *bbolt.Tx) error {
+		var damage error
+		for err := range tx.Check() { // drained, because it reads the file until it is done
+			damage = cmp.Or(damage, err)
 		}
-		for err := range tx.Check() {
-			return fmt.Errorf("it is damaged: %w", err)
+		if damage != nil {
+			return fmt.Errorf("the file is damaged: %w", damage)
 		}
 		if tx.Bucket(schema.Key.Name()) == nil {
-			return errors.New("it is no database of etcd's: it has no keys' bucket")
+			return errors.New("not an etcd database: the key bucket is missing")
 		}
 		info.Size = tx.Size()
 		if tx.Bucket(schema.Meta.Name()) != nil {
