@@ -26,6 +26,8 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
@@ -96,8 +98,8 @@ func (d *DNS) Run(ctx context.Context) error {
 	var retry <-chan time.Time
 	for {
 		retry = nil
-		if err := d.sync(ctx); err != nil && ctx.Err() == nil {
-			d.cfg.Logger.Warn("keep cluster DNS", "err", err)
+		if err := panics.Call(d.cfg.Logger, "addons", func() error { return d.sync(ctx) }); err != nil && ctx.Err() == nil {
+			d.cfg.Logger.Warn("failed to sync the cluster DNS Service", "err", err)
 			retry = time.After(retryAfter)
 		}
 		select {
@@ -272,7 +274,7 @@ func silent(n *corev1.Node) bool {
 func endpointOf(n *corev1.Node, family discoveryv1.AddressType) *discoveryv1.Endpoint {
 	for text := range strings.SplitSeq(n.Annotations[DNSAnnotation], ",") {
 		ip, err := netip.ParseAddr(text)
-		if err != nil || ip.Is6() != (family == discoveryv1.AddressTypeIPv6) || !slices.ContainsFunc(n.Spec.PodCIDRs, func(cidr string) bool {
+		if err != nil || !ip.IsGlobalUnicast() || ip.Is4In6() || ip.Is6() != (family == discoveryv1.AddressTypeIPv6) || !slices.ContainsFunc(n.Spec.PodCIDRs, func(cidr string) bool {
 			p, err := netip.ParsePrefix(cidr)
 			return err == nil && p.Contains(ip)
 		}) {

@@ -3,12 +3,14 @@ package manifests
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -37,6 +39,11 @@ func Find(dir string) ([]string, error) {
 // none. Hidden files, as editors make them, are no manifests.
 func look(dir string) (map[string]stamp, error) {
 	found := map[string]stamp{}
+	if _, err := os.Readlink(dir); err == nil { // WalkDir does not follow a link at its root
+		if dir, err = filepath.EvalSymlinks(dir); err != nil {
+			return nil, fmt.Errorf("look for manifests: %w", err)
+		}
+	}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
@@ -52,6 +59,9 @@ func look(dir string) (map[string]stamp, error) {
 			return nil
 		}
 		info, err := os.Stat(path) // links are followed
+		if err != nil {
+			info, err = d.Info() // a broken link is an invalid file, whose objects are kept
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
@@ -74,14 +84,24 @@ func look(dir string) (map[string]stamp, error) {
 // read parses one file.
 func read(dir, name string, s stamp) ([]Object, error) {
 	switch {
+	case s.mode&fs.ModeSymlink != 0:
+		return nil, fmt.Errorf("%s: broken symbolic link", name)
 	case !s.mode.IsRegular():
 		return nil, fmt.Errorf("%s: not a file", name)
 	case s.size > maxFile:
-		return nil, fmt.Errorf("%s: %d MiB are more than the %d that a manifest may have; split it", name, s.size>>20, maxFile>>20)
+		return nil, fmt.Errorf("%s: %d MiB exceeds the limit of %d MiB for a manifest; split it", name, s.size>>20, maxFile>>20)
 	}
-	data, err := os.ReadFile(filepath.Join(dir, name))
+	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, errors.Unwrap(err))
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, s.size+1))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if int64(len(data)) != s.size {
+		return nil, fmt.Errorf("%s: the file changed while it was read", name)
 	}
 	return Parse(name, data)
 }

@@ -27,12 +27,15 @@ import (
 	"k8s.io/client-go/restmapper"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
 	manager = "skiff-manifests"
 	// Retries of what failed begin soon, for custom resources whose definition has just come.
 	leastRetry, mostRetry = 250 * time.Millisecond, time.Minute
+	applyTimeout          = time.Minute
 )
 
 // Config of the manifests.
@@ -104,8 +107,8 @@ func (m *Manifests) Run(ctx context.Context) error {
 				retry = leastRetry
 			}
 			if changed || m.unfinished() && !now.Before(retryAt) {
-				if err := m.pass(ctx); err != nil && ctx.Err() == nil {
-					m.cfg.Logger.Warn("manifests: it will be tried again", "err", err, "after", retry)
+				if err := m.contain(func() error { return m.pass(ctx) }); err != nil && ctx.Err() == nil {
+					m.cfg.Logger.Warn("failed to apply manifests; retrying", "err", err, "after", retry)
 				}
 				if m.unfinished() {
 					retryAt = m.cfg.Clock.Now().Add(retry)
@@ -124,6 +127,9 @@ func (m *Manifests) Run(ctx context.Context) error {
 		}
 	}
 }
+
+// contain turns a panic in f into an error.
+func (m *Manifests) contain(f func() error) error { return panics.Call(m.cfg.Logger, "manifests", f) }
 
 func recent(found map[string]stamp, now time.Time, interval time.Duration) bool {
 	for _, s := range found {
@@ -157,9 +163,12 @@ func (m *Manifests) take(found map[string]stamp) bool {
 			continue
 		}
 		f := &file{stamp: s}
-		f.objects, f.invalid = read(m.cfg.Dir, name, s)
+		f.invalid = m.contain(func() (err error) {
+			f.objects, err = read(m.cfg.Dir, name, s)
+			return err
+		})
 		if f.invalid != nil {
-			m.cfg.Logger.Error("manifest is left out", "err", f.invalid)
+			m.cfg.Logger.Error("skipping invalid manifest", "err", f.invalid)
 		}
 		m.files[name] = f
 		changed = true
@@ -197,8 +206,8 @@ func (m *Manifests) pass(ctx context.Context) error {
 	// The set's parent knows of all kinds before there is a member of them.
 	wider := set{exists: true, kinds: maps.Clone(s.kinds), spaces: maps.Clone(s.spaces)}
 	for _, o := range wanted {
-		wider.kinds[o.GroupVersionKind().GroupKind()] = true
 		if mapping, err := m.mapping(o); err == nil {
+			wider.kinds[o.GroupVersionKind().GroupKind()] = true
 			if ns := m.namespace(o, mapping); ns != "" && ns != metav1.NamespaceSystem {
 				wider.spaces[ns] = true
 			}
@@ -248,6 +257,8 @@ func (m *Manifests) applyAll(ctx context.Context, wanted []Object) map[key]bool 
 		k := key{o.GroupVersionKind().GroupKind(), o.GetNamespace(), o.GetName()}
 		if err == nil {
 			k.namespace = m.namespace(o, mapping)
+		} else if other, err := m.mapper.RESTMapping(k.GroupKind); err == nil {
+			k.namespace = m.namespace(o, other) // a wrong version must not get the object pruned
 		}
 		keep[k] = true
 		if other, ok := first[k]; ok {
@@ -259,7 +270,7 @@ func (m *Manifests) applyAll(ctx context.Context, wanted []Object) map[key]bool 
 			continue
 		}
 		if err == nil {
-			err = m.apply(ctx, o, mapping, k.namespace)
+			err = m.contain(func() error { return m.apply(ctx, o, mapping, k.namespace) })
 		}
 		if err != nil {
 			f.fail(o, err)
@@ -334,6 +345,8 @@ func (m *Manifests) patch(ctx context.Context, gvr schema.GroupVersionResource, 
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", what(u), err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
 	_, err = m.cfg.Client.Resource(gvr).Namespace(u.GetNamespace()).Patch(ctx, u.GetName(), types.ApplyPatchType, data,
 		metav1.PatchOptions{FieldManager: manager, Force: ptr.To(true), FieldValidation: metav1.FieldValidationStrict})
 	return err
@@ -383,6 +396,9 @@ func (m *Manifests) prune(ctx context.Context, s set, keep map[key]bool) (set, e
 		}
 	}
 	for k := range keep { // those that could not be applied yet are wanted all the same
+		if !s.kinds[k.GroupKind] {
+			continue
+		}
 		left.kinds[k.GroupKind] = true
 		if k.namespace != "" && k.namespace != metav1.NamespaceSystem {
 			left.spaces[k.namespace] = true

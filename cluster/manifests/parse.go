@@ -11,7 +11,10 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 )
 
@@ -38,7 +41,10 @@ func what(u *unstructured.Unstructured) string {
 // is one line that begins with FILE:LINE.
 func Parse(file string, data []byte) ([]Object, error) {
 	var docs []document
-	var err error
+	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil {
+		return nil, place(file, 1, err)
+	}
 	if strings.EqualFold(filepath.Ext(file), ".json") {
 		docs, err = jsonDocuments(data)
 	} else {
@@ -83,10 +89,11 @@ func place(file string, line int, err error) error {
 func jsonDocuments(data []byte) ([]document, error) {
 	var out []document
 	d := json.NewDecoder(bytes.NewReader(data))
+	line, counted := 1, int64(0)
 	for {
 		begin := d.InputOffset()
 		begin += int64(len(data[begin:]) - len(bytes.TrimLeft(data[begin:], " \t\r\n")))
-		line := 1 + bytes.Count(data[:begin], []byte("\n"))
+		line, counted = line+bytes.Count(data[counted:begin], []byte("\n")), begin
 		var raw json.RawMessage
 		switch err := d.Decode(&raw); {
 		case errors.Is(err, io.EOF):
@@ -115,13 +122,21 @@ func yamlDocuments(data []byte) ([]document, error) {
 	var out []document
 	var text []byte
 	begin, n := 1, 0 // the first line of text; lines read
+	expanded := 0
 	flush := func() error {
 		defer func() { text, begin = nil, n+1 }()
 		first, ok := firstContent(text)
 		if !ok {
 			return nil
 		}
-		raw, err := yaml.YAMLToJSONStrict(text)
+		size, err := expandedSize(text)
+		if expanded += size; expanded > maxExpanded {
+			return &lineError{begin + first, fmt.Errorf("aliases expand the file to more than %d MiB", maxExpanded>>20)}
+		}
+		var raw []byte
+		if err == nil {
+			raw, err = yaml.YAMLToJSONStrict(text)
+		}
 		if err != nil {
 			if m := yamlLine.FindStringSubmatch(strings.Join(strings.Fields(err.Error()), " ")); m != nil {
 				if l, bad := strconv.Atoi(m[1]); bad == nil {
@@ -158,7 +173,7 @@ func yamlDocuments(data []byte) ([]document, error) {
 }
 
 func marker(line []byte) bool {
-	return bytes.HasPrefix(line, []byte("---")) && (len(line) == 3 || strings.ContainsRune(" \t\r\n", rune(line[3])))
+	return (bytes.HasPrefix(line, []byte("---")) || bytes.HasPrefix(line, []byte("..."))) && (len(line) == 3 || strings.ContainsRune(" \t\r\n", rune(line[3])))
 }
 
 // firstContent is the index of the first line that holds more than comments.
@@ -252,7 +267,7 @@ func objects(value map[string]any, file string, line int) ([]Object, error) {
 	case value["metadata"] != nil && !ok:
 		return nil, errors.New("metadata: want an object")
 	case meta["generateName"] != nil:
-		return nil, errors.New("metadata.generateName: what is applied again needs metadata.name")
+		return nil, errors.New("metadata.generateName: not supported in manifests; set metadata.name")
 	}
 	for _, field := range []string{"name", "namespace"} {
 		if s, ok := meta[field].(string); !ok && meta[field] != nil {
@@ -260,6 +275,9 @@ func objects(value map[string]any, file string, line int) ([]Object, error) {
 		} else if field == "name" && s == "" {
 			return nil, errors.New("metadata.name is missing")
 		}
+	}
+	if len(u.GetNamespace()) > validation.DNS1123LabelMaxLength {
+		return nil, fmt.Errorf("metadata.namespace: must be no more than %d characters", validation.DNS1123LabelMaxLength)
 	}
 	for _, field := range []string{"labels", "annotations"} {
 		m, ok := meta[field].(map[string]any)

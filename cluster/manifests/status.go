@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // State of a file.
@@ -70,7 +72,7 @@ func (m *Manifests) tell() {
 	for _, s := range all {
 		for _, e := range s.Errors {
 			if !slices.ContainsFunc(before, func(b Status) bool { return slices.Contains(b.Errors, e) }) && s.State == Failed {
-				m.cfg.Logger.Error("manifest is not applied", "err", e)
+				m.cfg.Logger.Error("failed to apply manifest", "err", e)
 			}
 		}
 	}
@@ -82,19 +84,12 @@ func (m *Manifests) tell() {
 func writeStatus(path string, all []Status) error {
 	text, err := json.MarshalIndent(all, "", "  ")
 	if err != nil {
-		return fmt.Errorf("encode states of manifests: %w", err)
+		return fmt.Errorf("encode manifest status: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return fmt.Errorf("write states of manifests: %w", err)
+		return fmt.Errorf("write manifest status: %w", err)
 	}
-	next := path + ".new"
-	if err := os.WriteFile(next, append(text, '\n'), 0o644); err != nil {
-		return fmt.Errorf("write states of manifests: %w", err)
-	}
-	if err := os.Rename(next, path); err != nil {
-		return fmt.Errorf("write states of manifests: %w", err)
-	}
-	return nil
+	return atomicfile.Write(path, append(text, '\n'), 0o644, atomicfile.Volatile)
 }
 
 // ReadStatus reads the states that a cluster's control plane wrote last; none if it never had
@@ -105,11 +100,11 @@ func ReadStatus(path string) ([]Status, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read states of manifests: %w", err)
+		return nil, fmt.Errorf("read manifest status: %w", err)
 	}
 	var all []Status
 	if err := json.Unmarshal(text, &all); err != nil {
-		return nil, fmt.Errorf("read states of manifests: %s: %w", path, err)
+		return nil, fmt.Errorf("read manifest status: %s: %w", path, err)
 	}
 	return all, nil
 }
