@@ -24,6 +24,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 const (
@@ -160,7 +162,7 @@ func keeper(ctx context.Context, client kubernetes.Interface, now time.Time) (*m
 	}
 	made, err := client.CoreV1().Secrets(token.Namespace).Create(ctx, token, metav1.CreateOptions{FieldManager: manager})
 	if err != nil {
-		return nil, fmt.Errorf("create the token that ends secret %s: %w", SecretName, err)
+		return nil, fmt.Errorf("create the token that expires secret %s: %w", SecretName, err)
 	}
 	return metav1.NewControllerRef(made, corev1.SchemeGroupVersion.WithKind("Secret")), nil
 }
@@ -203,7 +205,7 @@ func Download(ctx context.Context, client kubernetes.Interface, key []byte) (Bun
 	}
 	secret, err := client.CoreV1().Secrets(metav1.NamespaceSystem).Get(ctx, SecretName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
-		return Bundle{}, fmt.Errorf("the cluster's keys are not there for this machine (Secret kube-system/%s lives for %s): make a new command on a control plane: skiff token create --control-plane", SecretName, Life)
+		return Bundle{}, fmt.Errorf("the cluster's keys are not available (Secret kube-system/%s lives for %s): make a new command on a control plane: skiff token create --control-plane", SecretName, Life)
 	}
 	if err != nil {
 		return Bundle{}, fmt.Errorf("read secret %s: %w", SecretName, err)
@@ -220,7 +222,7 @@ func Download(ctx context.Context, client kubernetes.Interface, key []byte) (Bun
 	}
 	for _, name := range files {
 		if b.Files[name] == nil {
-			return Bundle{}, fmt.Errorf("secret kube-system/%s lacks %s: make it anew on a control plane: skiff token create --control-plane", SecretName, secretKey(name))
+			return Bundle{}, fmt.Errorf("secret kube-system/%s is missing %s: recreate it on a control plane: skiff token create --control-plane", SecretName, secretKey(name))
 		}
 	}
 	if sealed := secret.Data[settingsKey]; len(sealed) > 0 {
@@ -231,7 +233,7 @@ func Download(ctx context.Context, client kubernetes.Interface, key []byte) (Bun
 	return b, nil
 }
 
-var errWrongKey = errors.New("--certificate-key is not the one that the cluster's keys were last encrypted with; each skiff token create --control-plane makes a new one: use the last")
+var errWrongKey = errors.New("--certificate-key is not the one that the cluster's keys were last encrypted with; each skiff token create --control-plane generates a new key: use the latest")
 
 // Write puts the files below a pki directory.
 func (b Bundle) Write(dir string) error {
@@ -244,7 +246,7 @@ func (b Bundle) Write(dir string) error {
 		if strings.HasSuffix(name, ".key") {
 			mode = 0o600
 		}
-		if err := os.WriteFile(path, text, mode); err != nil {
+		if err := atomicfile.Write(path, text, mode, atomicfile.Durable); err != nil {
 			return fmt.Errorf("write the cluster's keys: %w", err)
 		}
 	}

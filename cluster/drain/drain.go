@@ -127,7 +127,7 @@ func (d *drainer) refuseBare(pods []corev1.Pod) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("node %s runs pods that no controller would make again: %s; delete them, or --force", d.Node, strings.Join(names, ", "))
+	return fmt.Errorf("node %s runs pods that no controller would recreate: %s; delete them or use --force", d.Node, strings.Join(names, ", "))
 }
 
 func (d *drainer) cordon(ctx context.Context) error {
@@ -157,7 +157,7 @@ func (d *drainer) evict(ctx context.Context, pods []corev1.Pod) error {
 		case apierrors.IsNotFound(err) || apierrors.IsConflict(err):
 			// Gone, or another by now: the next look tells.
 		case apierrors.IsTooManyRequests(err):
-			d.say(p, "stays for now: "+reason(err))
+			d.say(p, "cannot be evicted yet: "+reason(err))
 		default:
 			return fmt.Errorf("evict pod %s/%s: %w", p.Namespace, p.Name, err)
 		}

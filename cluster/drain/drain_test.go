@@ -122,7 +122,7 @@ func TestBudgetsAreAwaited(t *testing.T) {
 	if tries["a"] != 1 || tries["b"] != 3 {
 		t.Errorf("evictions: %v", tries)
 	}
-	if got := said.String(); strings.Count(got, "ns/b stays for now") != 1 || !strings.Contains(got, "budget web") || !strings.Contains(got, "ns/b evicted") {
+	if got := said.String(); strings.Count(got, "ns/b cannot be evicted yet") != 1 || !strings.Contains(got, "budget web") || !strings.Contains(got, "ns/b evicted") {
 		t.Errorf("said:\n%s", got)
 	}
 }

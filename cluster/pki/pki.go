@@ -23,6 +23,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 const (
@@ -200,7 +202,7 @@ func (d Dir) SigningKey(name string) (crypto.Signer, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		key, kerr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		if kerr != nil {
-			return nil, fmt.Errorf("make signing key: %w", kerr)
+			return nil, fmt.Errorf("generate signing key: %w", kerr)
 		}
 		if text, err = encodeKey(key); err == nil {
 			err = writeFile(path, text, 0o600)
@@ -226,7 +228,7 @@ func (d Dir) read(name string) (Pair, error) {
 	cert, errC := os.ReadFile(certFile)
 	key, errK := os.ReadFile(keyFile)
 	if errC == nil && errors.Is(errK, fs.ErrNotExist) {
-		return Pair{}, fmt.Errorf("%s.crt is there but %s.key is missing; put it back or remove both", name, name)
+		return Pair{}, fmt.Errorf("%s.crt exists but %s.key is missing; restore the key, or remove the certificate to generate a new pair", name, name)
 	}
 	if errors.Is(errC, fs.ErrNotExist) && errK == nil {
 		return Pair{}, fs.ErrNotExist // the key is written first: a crash may leave it alone
@@ -247,19 +249,7 @@ func (d Dir) write(name string, p Pair) error {
 
 // writeFile replaces a file durably: a key that is lost takes the cluster with it.
 func writeFile(path string, data []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return atomicfile.Write(path, data, mode, atomicfile.Durable)
 }
 
 func encode(der []byte, key crypto.Signer) (Pair, error) {
@@ -285,7 +275,13 @@ func parse(p Pair) (*x509.Certificate, crypto.Signer, error) {
 		return nil, nil, fmt.Errorf("parse certificate: %w", err)
 	}
 	key, err := parseKey(p.Key)
-	return cert, key, err
+	if err != nil {
+		return nil, nil, err
+	}
+	if public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok || !public.Equal(cert.PublicKey) {
+		return nil, nil, errors.New("the key does not match the certificate")
+	}
+	return cert, key, nil
 }
 
 // parseKey reads PKCS #8, and the PKCS #1 and SEC 1 forms that kubeadm writes.

@@ -6,7 +6,6 @@
 package process
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +78,7 @@ func Running(path string) (int, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("look at lock: %w", err)
+		return 0, fmt.Errorf("check lock: %w", err)
 	}
 	defer f.Close()
 	for i := 1; ; i++ {
@@ -88,7 +87,7 @@ func Running(path string) (int, error) {
 			return 0, nil
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return 0, fmt.Errorf("look at lock %s: %w", path, err)
+			return 0, fmt.Errorf("check lock %s: %w", path, err)
 		}
 		if pid, err := readPID(f); err == nil || i == tries {
 			return pid, err
@@ -105,7 +104,7 @@ func readPID(f *os.File) (int, error) {
 	}
 	line, _, _ := strings.Cut(string(buf[:n]), "\n")
 	pid, err := strconv.Atoi(line)
-	if err != nil {
+	if err != nil || pid <= 0 {
 		return 0, fmt.Errorf("lock %s holds no pid", f.Name())
 	}
 	return pid, nil
@@ -177,7 +176,7 @@ func (p Place) within(start func() error) error {
 		}
 		if p.Hostname != "" {
 			if err := unix.Unshare(unix.CLONE_NEWUTS); err != nil {
-				return fmt.Errorf("make a UTS namespace: %w", err)
+				return fmt.Errorf("create a UTS namespace: %w", err)
 			}
 			if err := unix.Sethostname([]byte(p.Hostname)); err != nil {
 				return fmt.Errorf("set host name %s: %w", p.Hostname, err)
@@ -190,46 +189,27 @@ func (p Place) within(start func() error) error {
 // Failure explains, after Done, why the process ended: the last line that it wrote.
 func (c *Child) Failure() error {
 	<-c.Done
-	line, err := lastLine(c.logPath, c.logFrom)
-	if err != nil || line == "" {
-		return fmt.Errorf("ended (%s); see %s", c.state, c.logPath)
+	line := lastError(c.logPath, c.logFrom)
+	if line == "" || !c.state.Exited() {
+		return fmt.Errorf("%s; see %s", c.state, c.logPath)
 	}
 	return errors.New(line)
-}
-
-// lastLine is the last non-empty line of a file behind an offset.
-func lastLine(path string, from int64) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	const most = 64 << 10
-	st, err := f.Stat()
-	if err != nil {
-		return "", err
-	}
-	from = max(from, st.Size()-most)
-	text, err := io.ReadAll(io.NewSectionReader(f, from, most))
-	if err != nil {
-		return "", err
-	}
-	text = bytes.TrimSpace(text)
-	return string(text[bytes.LastIndexByte(text, '\n')+1:]), nil
 }
 
 // Stop ends the process that holds a lock: SIGTERM, SIGKILL after grace. It returns once the
 // lock is free.
 func Stop(ctx context.Context, lock string, grace time.Duration) error {
-	pid, err := Running(lock)
-	if err != nil || pid == 0 {
+	p, err := holder(ctx, lock, grace)
+	if p == nil {
 		return err
 	}
+	defer p.Release()
+	pid := p.Pid
 	for _, step := range []struct {
 		sig  syscall.Signal
 		wait time.Duration
 	}{{syscall.SIGTERM, grace}, {syscall.SIGKILL, 10 * time.Second}} {
-		if err := syscall.Kill(pid, step.sig); err != nil && !errors.Is(err, syscall.ESRCH) {
+		if err := p.Signal(step.sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return fmt.Errorf("stop pid %d: %w", pid, err)
 		}
 		within, cancel := context.WithTimeout(ctx, step.wait)
@@ -240,7 +220,7 @@ func Stop(ctx context.Context, lock string, grace time.Duration) error {
 			return err
 		}
 	}
-	return fmt.Errorf("pid %d does not end", pid)
+	return fmt.Errorf("pid %d did not exit", pid)
 }
 
 // WaitFree returns once the lock is free, or without an error when ctx ends. A pidfd would tell
