@@ -43,7 +43,7 @@ func waitAPI(ctx context.Context, c *config.Config, p config.Paths) error {
 		defer resp.Body.Close()
 		if resp.StatusCode != http.StatusOK {
 			text, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-			return fmt.Errorf("/readyz says %s: %s", resp.Status, text)
+			return fmt.Errorf("/readyz returned %s: %s", resp.Status, text)
 		}
 		return nil
 	})
@@ -126,6 +126,15 @@ type steps struct {
 }
 
 func newSteps(w io.Writer) *steps { return &steps{w: w, last: time.Now()} }
+
+// run prints the step if it succeeds, and otherwise names it in the error.
+func (s *steps) run(what string, do func() error) error {
+	if err := do(); err != nil {
+		return fmt.Errorf("step %q failed: %w", what, err)
+	}
+	s.done(what)
+	return nil
+}
 
 func (s *steps) done(what string) {
 	s.mu.Lock()

@@ -7,20 +7,21 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
 	"github.com/skiff-k8s/skiff/cluster/internal/node"
+	"github.com/skiff-k8s/skiff/cluster/internal/teardown"
 	"github.com/skiff-k8s/skiff/cluster/process"
-	"github.com/skiff-k8s/skiff/host/cgroup"
-	"github.com/skiff-k8s/skiff/host/mount"
 )
 
 // DownOptions say which cluster to take away.
 type DownOptions struct {
 	Dir string
-	// Purge removes the data directory too.
+	// Purge also removes skiff's files, and the data directory if nothing else is in it.
 	Purge    bool
 	Progress io.Writer
 }
@@ -36,11 +37,14 @@ func Down(ctx context.Context, o DownOptions) error {
 	if err != nil {
 		return err
 	}
+	if n.ClusterID == "" || n.NodeName == "" || !strings.HasPrefix(n.Bridge, "sk") {
+		return fmt.Errorf("%s is not a skiff data directory: its configuration does not describe a node", o.Dir)
+	}
 	if os.Geteuid() != 0 {
-		return errors.New("taking a cluster away needs root")
+		return errors.New("skiff down must run as root")
 	}
 	if n.PartOf != "" {
-		return fmt.Errorf("%s is the further node %s of a cluster; take it away with skiff node rm %s", o.Dir, n.NodeName, n.NodeName)
+		return fmt.Errorf("%s belongs to the additional node %s of a cluster; remove it with skiff node rm %s", o.Dir, n.NodeName, n.NodeName)
 	}
 	c, err := config.Load(o.Dir)
 	if errors.Is(err, fs.ErrNotExist) { // a node that joined
@@ -51,72 +55,61 @@ func Down(ctx context.Context, o DownOptions) error {
 	}
 	p := config.Paths{Dir: o.Dir}
 	s := newSteps(o.Progress)
-	var errs []error
-	for _, step := range []struct {
-		name string
-		do   func() error
-	}{
-		{"further nodes ended", func() error { return endNodes(ctx, c, config.Paths{Dir: o.Dir}) }},
-		{"node process ended", func() error { return process.Stop(ctx, p.Lock(config.Node), 20*time.Second) }},
-		{"control plane ended", func() error { return process.Stop(ctx, p.Lock(config.ControlPlane), 20*time.Second) }},
-		{"containers ended", func() error { return node.PurgeContainers(ctx, n, p) }},
-		{"network removed", func() error {
-			return errors.Join(node.RemoveNodeProxyRules(n, p), node.RemovePodNetwork(n, p))
-		}},
-		{"mounts and cgroups removed", func() error {
-			return errors.Join(unmountBelow(p.Dir), removeCgroups(n.CgroupRoot))
-		}},
-		{"data removed", func() error {
-			if !o.Purge {
-				return nil
-			}
-			return errors.Join(removeData(p), forgetElsewhere(c.ID))
-		}},
-	} {
-		if err := step.do(); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", step.name, err))
+	if original := runningOriginal(c, p); original != "" {
+		fmt.Fprintf(o.Progress, "%s is a copy of the cluster in %s, which keeps running\n", p.Dir, original)
+		if !o.Purge {
+			return nil
+		}
+		return s.run("data removed", func() error { return purge(p, o.Progress) })
+	}
+	stop := func(role config.Role) func() error {
+		return func() error { return process.Stop(ctx, p.Lock(role), 20*time.Second) }
+	}
+	nodesErr := endNodes(ctx, c, p)
+	if nodesErr == nil && len(c.Nodes) > 0 {
+		s.done("additional nodes stopped")
+	}
+	if err := errors.Join(s.run("node process stopped", stop(config.Node)), s.run("control plane stopped", stop(config.ControlPlane))); err != nil {
+		return errors.Join(nodesErr, err)
+	}
+	leftover := errors.Join(
+		s.run("containers stopped", func() error { return node.PurgeContainers(ctx, n, p) }),
+		s.run("network removed", func() error { return errors.Join(node.RemoveNodeProxyRules(n, p), node.RemovePodNetwork(n, p)) }),
+	)
+	inUse := errors.Join(nodesErr, s.run("mounts and cgroups removed", func() error {
+		return errors.Join(teardown.Unmount(p), teardown.RemoveCgroups(n))
+	}))
+	switch {
+	case !o.Purge:
+		return errors.Join(leftover, inUse)
+	case inUse != nil:
+		return fmt.Errorf("%w; the data was kept, so that this command can be repeated", errors.Join(leftover, inUse))
+	}
+	return errors.Join(leftover, s.run("data removed", func() error { return errors.Join(purge(p, o.Progress), forgetElsewhere(c.ID)) }))
+}
+
+// runningOriginal returns the directory of a running cluster that p is a copy of, or "". The
+// containers, links and cgroups that the copy names belong to that cluster.
+func runningOriginal(c *config.Config, p config.Paths) string {
+	if running, _ := anyRunning(p); running {
+		return ""
+	}
+	for _, other := range hostnet.OtherClusters(p.Dir) {
+		if other.ID != c.ID {
 			continue
 		}
-		if (step.name != "data removed" || o.Purge) && (step.name != "further nodes ended" || len(c.Nodes) > 0) {
-			s.done(step.name)
+		if running, _ := anyRunning(config.Paths{Dir: other.Dir}); running {
+			return other.Dir
 		}
 	}
-	return errors.Join(errs...)
+	return ""
 }
 
-// removeData removes the data directory, cluster.json or node.json last: what a crash leaves
-// is still known as a cluster's or node's, and the next purge goes on.
-func removeData(p config.Paths) error {
-	entries, err := os.ReadDir(p.Dir)
-	if err != nil {
-		return err
+// purge removes skiff's files from a data directory and reports the others.
+func purge(p config.Paths, progress io.Writer) error {
+	kept, err := teardown.Purge(p)
+	for _, path := range kept {
+		fmt.Fprintf(progress, "  kept %s: not created by skiff\n", path)
 	}
-	for _, e := range entries {
-		if path := p.Dir + "/" + e.Name(); path != p.Config() && path != p.Node() {
-			if err := os.RemoveAll(path); err != nil {
-				return err
-			}
-		}
-	}
-	return os.RemoveAll(p.Dir)
-}
-
-func unmountBelow(dir string) error {
-	points, err := mount.Kernel{}.Under(dir)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, p := range points { // deepest first
-		errs = append(errs, mount.Kernel{}.Unmount(p))
-	}
-	return errors.Join(errs...)
-}
-
-func removeCgroups(root string) error {
-	tree, err := cgroup.Open("/sys/fs/cgroup")
-	if err != nil {
-		return err
-	}
-	return tree.Remove(root)
+	return err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
 	"github.com/skiff-k8s/skiff/cluster/internal/node"
+	"github.com/skiff-k8s/skiff/cluster/internal/teardown"
 	"github.com/skiff-k8s/skiff/cluster/process"
 )
 
@@ -43,11 +44,11 @@ func RemoveNode(ctx context.Context, o RemoveNodeOptions) error {
 	}
 	defer release()
 	if o.Name == c.NodeName {
-		return fmt.Errorf("node %s is the cluster's first; skiff down takes it away, with the cluster", o.Name)
+		return fmt.Errorf("node %s is the cluster's first node; only skiff down removes it, together with the cluster", o.Name)
 	}
 	s := c.Spec(o.Name)
 	if s == nil {
-		return fmt.Errorf("the cluster has no further node %s on this host; skiff node ls shows those that it has (one that joined from another machine: kubectl drain and delete it, and skiff down there)", o.Name)
+		return fmt.Errorf("the cluster has no additional node %s on this host (see skiff node ls); for a node on another machine, use kubectl drain and kubectl delete node, then run skiff down there", o.Name)
 	}
 	r := &Running{Config: c, Paths: p, steps: newSteps(o.Progress), opts: UpOptions{Progress: o.Progress}}
 	if !s.Leaving {
@@ -92,7 +93,7 @@ func changeNodes(p config.Paths) (*config.Config, func(), error) {
 	if pid, err := process.Running(p.Lock(config.ControlPlane)); err != nil {
 		return nil, nil, err
 	} else if pid == 0 {
-		return nil, nil, fmt.Errorf("cluster %q does not run; start it with skiff up --data-dir %s", c.Name, p.Dir)
+		return nil, nil, fmt.Errorf("cluster %q is not running; start it with skiff up --data-dir %s", c.Name, p.Dir)
 	}
 	release, err := changing(p)
 	if err != nil {
@@ -108,10 +109,10 @@ func changeNodes(p config.Paths) (*config.Config, func(), error) {
 // finishRemoval takes away a node that has been drained, its objects and its place in the configuration.
 func (r *Running) finishRemoval(ctx context.Context, name string) error {
 	if err := endNode(ctx, r.Config, r.Paths, name); err != nil {
-		return fmt.Errorf("take node %s away: %w", name, err)
+		return fmt.Errorf("remove node %s: %w", name, err)
 	}
-	if err := os.RemoveAll(r.Paths.NodeDir(name).Dir); err != nil {
-		return fmt.Errorf("take node %s away: %w", name, err)
+	if err := purge(r.Paths.NodeDir(name), r.steps.w); err != nil {
+		return fmt.Errorf("remove node %s: %w", name, err)
 	}
 	client, err := admin.Client(r.Paths)
 	if err != nil {
@@ -128,7 +129,7 @@ func (r *Running) finishRemoval(ctx context.Context, name string) error {
 		if err := hostnet.RemoveNodeLink(r.Config, r.Paths); err != nil {
 			return err
 		}
-		if err := os.Remove(r.Paths.NodeDir("").Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := teardown.RemoveIfEmpty(r.Paths.NodeDir("").Dir); err != nil {
 			return fmt.Errorf("remove directory of nodes: %w", err)
 		}
 	}
@@ -163,7 +164,7 @@ func endNode(ctx context.Context, c *config.Config, p config.Paths, name string)
 		return err
 	}
 	n := c.FurtherNode(config.NodeSpec{Name: name})
-	return errors.Join(node.PurgeContainers(ctx, n, own), unmountBelow(own.Dir), hostnet.RemoveNamespace(c, p, name), removeCgroups(n.CgroupRoot))
+	return errors.Join(node.PurgeContainers(ctx, n, own), teardown.Unmount(own), hostnet.RemoveNamespace(c, p, name), teardown.RemoveCgroups(n))
 }
 
 // endNodes ends all further nodes and takes their link away. Idempotent.

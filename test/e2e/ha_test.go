@@ -130,6 +130,24 @@ func (c *controlPlanes) bring(t *testing.T) {
 	}
 }
 
+// loseStoreAndRejoin checks that the first control plane does not start without its etcd
+// directory, and that the command in its error brings it back.
+func (c *controlPlanes) loseStoreAndRejoin(t *testing.T) {
+	t.Helper()
+	m := c.machines[0]
+	if err := errors.Join(c.servers[0].end(t, syscall.SIGTERM), os.RemoveAll(filepath.Join(m.dir, "etcd"))); err != nil {
+		t.Fatal(err)
+	}
+	out, err := run("nsenter", "--net=/run/netns/"+m.netns, c.skiff, "server", "--data-dir", m.dir)
+	if err == nil || !strings.Contains(err.Error(), "skiff etcd member rejoin") {
+		t.Fatalf("start without etcd data: %v\n%s", err, out)
+	}
+	if out, err := m.on(c.skiff, "etcd", "member", "rejoin", "192.168.233.2", "--data-dir", m.dir).CombinedOutput(); err != nil {
+		t.Fatalf("member rejoin: %v\n%s", err, out)
+	}
+	c.servers[0] = c.server(t, 0)
+}
+
 // Three control planes behind a balancer: one is killed while things are written; writes and
 // leaders go on elsewhere, and when it is back all has what was acknowledged.
 func TestControlPlaneLost(t *testing.T) {
@@ -182,6 +200,7 @@ func TestControlPlaneLost(t *testing.T) {
 	c.k(t, "wait", "deployment/hello", "--for=jsonpath={.status.replicas}=4", "--timeout=60s")
 	// No flags: it knows where it belongs.
 	c.servers[0] = c.server(t, 0)
+	c.loseStoreAndRejoin(t)
 	more("writes with the first control plane")
 	close(stop)
 	writing.Wait()
@@ -224,7 +243,7 @@ func TestSnapshotDrill(t *testing.T) {
 		want string
 		cmd  *exec.Cmd
 	}{
-		{"end it first", m.on(c.skiff, "etcd", "snapshot", "restore", file, "--data-dir", m.dir)},
+		{"stop it first", m.on(c.skiff, "etcd", "snapshot", "restore", file, "--data-dir", m.dir)},
 		{`no member "nobody"`, m.on(c.skiff, "etcd", "member", "rm", "nobody", "--data-dir", m.dir)},
 		{`node name "ha1" is taken`, m.on(append([]string{c.skiff, "server", "--data-dir", m.dir + "x", "--node-name", "ha1"}, c.token(t, 0)...)...)},
 		{"--certificate-key is not the one", m.on(append(append([]string{c.skiff, "server", "--data-dir", m.dir + "x", "--node-name", "x"}, c.token(t, 0)...), "--certificate-key", strings.Repeat("00", 32))...)},

@@ -45,6 +45,9 @@ const (
 func EnsureCredentials(dir string, c *config.Config) (*Credentials, error) {
 	p := config.Paths{Dir: dir}
 	d := pki.Dir{Path: p.PKI()}
+	if err := checkIdentity(c, p); err != nil {
+		return nil, err
+	}
 	var k Credentials
 	var err error
 	if k.CA, err = d.Authority("ca", "kubernetes"); err != nil {

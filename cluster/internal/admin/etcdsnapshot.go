@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"time"
+	"path/filepath"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/process"
@@ -41,39 +41,42 @@ const DefaultBump = 1_000_000_000
 // etcd has one member then. What was there is moved aside, and returned where to.
 func RestoreSnapshot(c *config.Config, p config.Paths, file string, bump int64, skipHash bool) (aside string, err error) {
 	if c.Etcd != nil {
-		return "", errors.New("this cluster keeps its state in an etcd that others run (--etcd-servers): restore it with etcdutl")
+		return "", errors.New("this cluster uses an external etcd (--etcd-servers): restore it with etcdutl")
 	}
 	pid, err := process.Running(p.Lock(config.ControlPlane))
 	if err != nil {
 		return "", err
 	}
 	if pid != 0 {
-		return "", fmt.Errorf("the control plane in %s runs (pid %d): end it first, and those of the other machines", p.Dir, pid)
+		return "", fmt.Errorf("the control plane in %s is running (pid %d): stop it first, and those on the other machines", p.Dir, pid)
 	}
-	fresh := p.Etcd() + ".restored"
-	if err := os.RemoveAll(fresh); err != nil {
-		return "", fmt.Errorf("restore: %w", err)
-	}
-	peer, token := etcd.AlonePeerURL, c.ID
+	r := snapshot.Restoration{Snapshot: file, Name: c.NodeName, PeerURL: etcd.AlonePeerURL, BumpRevision: bump, SkipHash: skipHash}
 	if q := Quorum(c, p); q != nil {
-		peer = "https://" + q.Peer.String()
+		r.PeerURL = "https://" + q.Peer.String()
 	}
-	if id, err := config.RandomID(); err == nil {
-		token += "-" + id // it is another cluster than the one that the snapshot is of
+	return restore(p.Etcd(), r)
+}
+
+// RestoreStandalone is RestoreSnapshot for the --etcd-data-dir of a standalone API server.
+func RestoreStandalone(dir, file string, bump int64, skipHash bool) (aside string, err error) {
+	name, err := os.Hostname()
+	if err != nil {
+		return "", fmt.Errorf("get the host name: %w", err)
 	}
-	if err := snapshot.Restore(snapshot.Restoration{
-		Snapshot: file, DataDir: fresh, Name: c.NodeName, PeerURL: peer, Token: token, BumpRevision: bump, SkipHash: skipHash,
-	}); err != nil {
+	if dir, err = filepath.Abs(dir); err != nil {
+		return "", fmt.Errorf("--etcd-data-dir: %w", err)
+	}
+	return restore(dir, snapshot.Restoration{Snapshot: file, Name: name, PeerURL: etcd.AlonePeerURL, BumpRevision: bump, SkipHash: skipHash})
+}
+
+func restore(dir string, r snapshot.Restoration) (aside string, err error) {
+	// A new cluster ID keeps the members of the previous cluster out.
+	if r.Token, err = config.RandomID(); err != nil {
 		return "", err
 	}
-	if _, err := os.Stat(p.Etcd()); err == nil {
-		aside = p.Etcd() + ".before-" + time.Now().UTC().Format("20060102T150405Z")
-		if err := os.Rename(p.Etcd(), aside); err != nil {
-			return "", fmt.Errorf("restore: move the former state aside: %w", err)
-		}
+	aside, err = EtcdDir(dir).Restore(r)
+	if errors.Is(err, snapshot.ErrNoHash) {
+		err = fmt.Errorf("%w; if it is a member's database file, use --skip-hash-check", err)
 	}
-	if err := os.Rename(fresh, p.Etcd()); err != nil {
-		return aside, fmt.Errorf("restore: %w", err)
-	}
-	return aside, nil
+	return aside, err
 }

@@ -69,14 +69,14 @@ func ensureEtcdCertificates(c *config.Config, d pki.Dir, k *Credentials) error {
 // EtcdAdmin speaks to etcd of the control plane on this host.
 func EtcdAdmin(c *config.Config, p config.Paths) (*etcd.Admin, error) {
 	if c.Etcd != nil {
-		return nil, errors.New("this cluster keeps its state in an etcd that others run (--etcd-servers): use etcdctl and etcdutl for it")
+		return nil, errors.New("this cluster uses an external etcd (--etcd-servers): use etcdctl and etcdutl for it")
 	}
 	pid, err := process.Running(p.Lock(config.ControlPlane))
 	if err != nil {
 		return nil, err
 	}
 	if pid == 0 {
-		return nil, fmt.Errorf("the control plane in %s does not run: start it (skiff server, skiff up), or ask on another control plane", p.Dir)
+		return nil, fmt.Errorf("the control plane in %s is not running: start it (skiff server, skiff up), or run this on another control plane", p.Dir)
 	}
 	return etcd.Dial(etcd.Access{}, "unix://"+p.EtcdSocket())
 }
@@ -97,7 +97,7 @@ func EtcdMembers(ctx context.Context, c *config.Config, p config.Paths) ([]Membe
 		return nil, err
 	}
 	defer admin.Close()
-	list, err := admin.Members(ctx)
+	list, err := admin.KnownMembers(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -143,11 +143,30 @@ func RemoveEtcdMember(ctx context.Context, c *config.Config, p config.Paths, whi
 			continue
 		}
 		if len(list) == 1 {
-			return m, fmt.Errorf("%s is the only member of etcd: without it there is no cluster (skiff down --purge ends it)", which)
+			return m, fmt.Errorf("%s is the only member of etcd: without it there is no cluster (skiff down --purge deletes the cluster)", which)
 		}
 		return m, admin.Remove(ctx, m.ID)
 	}
 	return etcd.MemberInfo{}, fmt.Errorf("etcd has no member %q; skiff etcd member ls shows names and ids", which)
+}
+
+// DefragmentEtcd defragments this control plane's member and returns its size before and after.
+func DefragmentEtcd(ctx context.Context, c *config.Config, p config.Paths) (before, after int64, err error) {
+	admin, err := EtcdAdmin(c, p)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer admin.Close()
+	url := "unix://" + p.EtcdSocket()
+	old, err := admin.Status(ctx, url)
+	if err != nil {
+		return 0, 0, err
+	}
+	if err := admin.Defragment(ctx, url); err != nil {
+		return 0, 0, err
+	}
+	now, err := admin.Status(ctx, url)
+	return old.DBSize, now.DBSize, err
 }
 
 // RemovedMember explains why a control plane that was removed does not start.
@@ -155,5 +174,5 @@ func RemovedMember(p config.Paths) error {
 	if !etcd.Removed(p.Etcd()) {
 		return nil
 	}
-	return fmt.Errorf("this control plane was removed from the cluster (skiff etcd member rm), and its data is of no use any more: skiff down --purge --data-dir %s takes it away, then the machine can join again", p.Dir)
+	return fmt.Errorf("this control plane was removed from the cluster (skiff etcd member rm); to add it again, run with the IP address of another one: skiff etcd member rejoin ADDRESS --data-dir %[1]s; to delete its data, run: skiff down --purge --data-dir %[1]s", shellWord(p.Dir))
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/skiff-k8s/skiff/api"
+	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/store"
@@ -33,6 +34,8 @@ type StoreConfig struct {
 	CompactInterval time.Duration
 	// EventTTL is how long Events live after their last write; 0: an hour.
 	EventTTL time.Duration
+	// QuotaBytes limits the database of the embedded member (default 2 GiB).
+	QuotaBytes int64
 }
 
 // expire makes Events live as long as was asked for.
@@ -59,7 +62,14 @@ func openStore(c StoreConfig, log *slog.Logger) (keeper, error) {
 			CompactInterval: c.CompactInterval, Logger: log,
 		})
 	}
-	return etcd.New(etcd.Config{DataDir: c.DataDir, Name: c.Name, Quorum: c.Quorum, Socket: c.Socket, CompactInterval: c.CompactInterval, Logger: log})
+	server, err := etcd.New(etcd.Config{
+		DataDir: c.DataDir, StateFile: admin.EtcdDir(c.DataDir).StateFile, Name: c.Name, Quorum: c.Quorum, Socket: c.Socket,
+		CompactInterval: c.CompactInterval, QuotaBytes: c.QuotaBytes, Logger: log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return embeddedStore{server}, nil
 }
 
 // KeepIn settles where a cluster keeps its state: where it was made. Only the way to the
@@ -68,14 +78,18 @@ func KeepIn(c *config.Config, external *config.ExternalEtcd, dir string) (change
 	if external == nil {
 		return false, nil
 	}
+	state, err := etcd.ReadState(admin.EtcdDir(dir).StateFile)
+	if err != nil {
+		return false, err
+	}
 	_, err = os.Stat(dir)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return false, fmt.Errorf("find the cluster's state: %w", err)
-	case err == nil && c.Etcd == nil:
+	case (err == nil || state == etcd.StateInitialized) && c.Etcd == nil:
 		return false, errors.New("--etcd-servers: this cluster keeps its state in its data directory; choose another --name or --data-dir for a cluster on an external etcd")
 	case c.Etcd != nil && c.Etcd.KeyPrefix() != external.KeyPrefix():
-		return false, fmt.Errorf("--etcd-prefix=%s: this cluster's keys are below %s; say that, or make a new cluster (skiff down --purge ends this one)",
+		return false, fmt.Errorf("--etcd-prefix=%s: this cluster's keys are below %s; use that prefix, or create a new cluster (skiff down --purge deletes this one)",
 			external.KeyPrefix(), c.Etcd.KeyPrefix())
 	}
 	if c.Etcd != nil && slices.Equal(c.Etcd.Servers, external.Servers) && c.Etcd.CAFile == external.CAFile &&

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"text/tabwriter"
 
@@ -11,12 +13,12 @@ import (
 )
 
 func etcdCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "etcd", Short: "Look after the etcd in a cluster's control planes: its members, snapshots and restores"}
-	member := &cobra.Command{Use: "member", Short: "List and remove the members, one on each control plane"}
-	member.AddCommand(memberListCommand(), memberRemoveCommand())
-	snap := &cobra.Command{Use: "snapshot", Short: "Save, check and restore the state of a cluster"}
+	cmd := &cobra.Command{Use: "etcd", Short: "Manage the embedded etcd"}
+	member := &cobra.Command{Use: "member", Short: "Manage etcd members"}
+	member.AddCommand(memberListCommand(), memberRemoveCommand(), memberRejoinCommand())
+	snap := &cobra.Command{Use: "snapshot", Short: "Save, verify and restore etcd snapshots"}
 	snap.AddCommand(snapshotSaveCommand(), snapshotStatusCommand(), snapshotRestoreCommand())
-	cmd.AddCommand(member, snap)
+	cmd.AddCommand(member, snap, etcdStatusCommand(), etcdDefragCommand())
 	return cmd
 }
 
@@ -26,16 +28,16 @@ func ofCluster(cmd *cobra.Command, t *target) (*cluster.Config, cluster.Paths, e
 		return nil, cluster.Paths{}, err
 	}
 	c, err := cluster.Load(t.dir)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, cluster.Paths{}, fmt.Errorf("no control plane in %s; run this on one, and name it with --name or --data-dir", t.dir)
 	}
-	return c, cluster.Paths{Dir: t.dir}, nil
+	return c, cluster.Paths{Dir: t.dir}, err
 }
 
 func memberListCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List the members, who leads and who does not answer", Args: cobra.NoArgs,
+		Use: "ls", Short: "List etcd members and their status", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, p, err := ofCluster(cmd, &t)
 			if err != nil {
@@ -76,7 +78,7 @@ func memberState(m cluster.Member) string {
 func memberRemoveCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use: "rm NAME|ID", Short: "Remove a member for ever, such as that of a machine that is lost; its machine can join anew", Args: cobra.ExactArgs(1),
+		Use: "rm NAME|ID", Short: "Permanently remove an etcd member", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, p, err := ofCluster(cmd, &t)
 			if err != nil {
@@ -97,7 +99,7 @@ func memberRemoveCommand() *cobra.Command {
 func snapshotSaveCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use: "save FILE", Short: "Copy the state of a cluster that runs to a file, which etcdutl reads too", Args: cobra.ExactArgs(1),
+		Use: "save FILE", Short: "Save a snapshot of a running cluster", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, p, err := ofCluster(cmd, &t)
 			if err != nil {
@@ -107,7 +109,7 @@ func snapshotSaveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: revision %d, %d keys, %d bytes; it holds all Secrets: keep it as you keep those, and the directory %s with it\n", args[0], info.Revision, info.Keys, info.Size, p.PKI())
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: revision %d, %d keys, %d bytes; it contains all Secrets: store it securely, with copies of cluster.json and %s\n", args[0], info.Revision, info.Keys, info.Size, p.PKI())
 			return nil
 		},
 	}
@@ -117,7 +119,7 @@ func snapshotSaveCommand() *cobra.Command {
 
 func snapshotStatusCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "status FILE", Short: "Check a snapshot and tell what is in it", Args: cobra.ExactArgs(1),
+		Use: "status FILE", Short: "Verify a snapshot and show its revision and size", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			info, err := cluster.SnapshotStatus(args[0])
 			if err != nil {
@@ -139,30 +141,43 @@ func snapshotRestoreCommand() *cobra.Command {
 	var t target
 	var bump int64
 	var skip bool
+	var standalone string
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Make a snapshot the state of the cluster, whose etcd has one member then that others join", Args: cobra.ExactArgs(1),
+		Use: "restore FILE", Short: "Restore a stopped cluster from a snapshot, as a single etcd member", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if bump < 0 {
+				return fmt.Errorf("--bump-revision=%d is negative", bump)
+			}
+			if cmd.Flags().Changed("etcd-data-dir") {
+				if standalone == "" || cmd.Flags().Changed("data-dir") || cmd.Flags().Changed("name") {
+					return errors.New("--etcd-data-dir must not be empty or combined with --data-dir or --name")
+				}
+				aside, err := cluster.RestoreStandalone(standalone, args[0], bump, skip)
+				if err == nil {
+					reportAside(cmd, aside)
+					fmt.Fprintf(cmd.OutOrStdout(), "restored %s to %s\n", args[0], standalone)
+				}
+				return err
+			}
 			c, p, err := ofCluster(cmd, &t)
 			if err != nil {
 				return err
-			}
-			if bump < 0 {
-				return fmt.Errorf("--bump-revision=%d is negative", bump)
 			}
 			aside, err := cluster.RestoreSnapshot(c, p, args[0], bump, skip)
 			if err != nil {
 				return err
 			}
-			out := cmd.OutOrStdout()
-			if aside != "" {
-				fmt.Fprintf(out, "the former state is in %s\n", aside)
+			reportAside(cmd, aside)
+			fmt.Fprintf(cmd.OutOrStdout(), "restored %s to the cluster in %s; start it again\n", args[0], p.Dir)
+			if c.ControlPlaneEndpoint != "" {
+				fmt.Fprintf(cmd.OutOrStdout(), "then, on each other control plane before you start it, run: skiff etcd member rejoin %s\n", c.NodeIPs[0])
 			}
-			fmt.Fprintf(out, "%s is the state of the cluster in %s; start it as before. Other control planes join it anew: there skiff down --purge, then the command of skiff token create --control-plane\n", args[0], p.Dir)
 			return nil
 		},
 	}
 	t.flags(cmd)
-	cmd.Flags().Int64Var(&bump, "bump-revision", cluster.DefaultBump, "how far revisions jump, so that nobody who watched takes new ones for old; all before are compacted; 0: not at all")
-	cmd.Flags().BoolVar(&skip, "skip-hash-check", false, "take a file without a hash, such as etcd/member/snap/db of a control plane that is down")
+	cmd.Flags().StringVar(&standalone, "etcd-data-dir", "", "restore the etcd directory of a standalone skiff kube-apiserver instead of a cluster")
+	cmd.Flags().Int64Var(&bump, "bump-revision", cluster.DefaultBump, "increase the revision by this amount and compact, so that clients relist (0 disables)")
+	cmd.Flags().BoolVar(&skip, "skip-hash-check", false, "accept a file without a hash, such as etcd/member/snap/db of a stopped control plane")
 	return cmd
 }
