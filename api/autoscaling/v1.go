@@ -3,6 +3,7 @@ package autoscaling
 import (
 	"encoding/json"
 	"maps"
+	"reflect"
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
@@ -10,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/conversion"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 // autoscaling/v1 has a field for CPU utilization only; all else is in annotations, as JSON.
@@ -120,7 +123,7 @@ func asV2(a *autoscalingv1.HorizontalPodAutoscaler) *autoscalingv2.HorizontalPod
 }
 
 func parse(text string, into any) bool {
-	return text != "" && json.Unmarshal([]byte(text), into) == nil
+	return text != "" && decodelimit.JSON([]byte(text), reflect.TypeOf(into)) == nil && json.Unmarshal([]byte(text), into) == nil
 }
 
 func dropAnnotations(annotations map[string]string) {
