@@ -5,9 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -22,7 +20,6 @@ import (
 	"k8s.io/apiserver/pkg/apis/audit"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 	"k8s.io/utils/clock"
-	clocktesting "k8s.io/utils/clock/testing"
 )
 
 func contextOf(t testing.TB) (context.Context, context.CancelFunc) {
@@ -92,65 +89,6 @@ func TestOptions(t *testing.T) {
 		if a, err := o.New(log); a != nil || err != nil {
 			t.Errorf("%v, %v: nothing is to be audited", a, err)
 		}
-	}
-}
-
-func TestRotation(t *testing.T) {
-	clk := clocktesting.NewFakePassiveClock(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
-	dir := t.TempDir()
-	path := filepath.Join(dir, "audit.log")
-	f, err := openFile(path, LogConfig{MaxSize: 1, MaxBackups: 3, MaxAge: 10, Compress: true}, clk, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "audit-of-another.log"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	write := func() {
-		t.Helper()
-		if _, err := f.Write(make([]byte, 600<<10)); err != nil {
-			t.Fatal(err)
-		}
-		f.tidying.Wait()
-		clk.SetTime(clk.Now().Add(time.Hour))
-	}
-	for range 6 { // each but the first puts one aside
-		write()
-	}
-	names := func() string {
-		entries, err := os.ReadDir(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var out []string
-		for _, e := range entries {
-			out = append(out, e.Name())
-		}
-		return strings.Join(out, " ")
-	}
-	if got, want := names(), "audit-2026-01-01T03-00-00.000.log.gz audit-2026-01-01T04-00-00.000.log.gz audit-2026-01-01T05-00-00.000.log.gz audit-of-another.log audit.log"; got != want {
-		t.Errorf("files\n %s\nwant\n %s", got, want)
-	}
-	clk.SetTime(clk.Now().Add(11 * 24 * time.Hour))
-	write()
-	if got, want := names(), "audit-2026-01-12T06-00-00.000.log.gz audit-of-another.log audit.log"; got != want {
-		t.Errorf("files\n %s\nwant\n %s", got, want)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	// What was there counts after a restart.
-	if f, err = openFile(path, LogConfig{MaxSize: 1}, clk, slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatal(err)
-	}
-	if f.size != 600<<10 {
-		t.Errorf("size %d", f.size)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
 	}
 }
 
@@ -317,28 +255,4 @@ func TestWebhook(t *testing.T) {
 
 func unknown(raw string) *runtime.Unknown {
 	return &runtime.Unknown{Raw: []byte(raw), ContentType: runtime.ContentTypeJSON}
-}
-
-// TestTidyTellsWhatFails, and goes on with the others.
-func TestTidyTellsWhatFails(t *testing.T) {
-	dir := t.TempDir()
-	now := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
-	f, err := openFile(filepath.Join(dir, "audit.log"), LogConfig{MaxAge: 1}, clocktesting.NewFakePassiveClock(now), slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	stays, goes := filepath.Join(dir, "audit-2025-01-02T00-00-00.000.log"), filepath.Join(dir, "audit-2025-01-01T00-00-00.000.log")
-	if err := os.MkdirAll(filepath.Join(stays, "not empty"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(goes, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.tidy(); err == nil || !strings.Contains(err.Error(), stays) {
-		t.Errorf("got %v, want an error that names %s", err, stays)
-	}
-	if _, err := os.Stat(goes); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("%s is still there: %v", goes, err)
-	}
 }

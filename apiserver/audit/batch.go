@@ -9,6 +9,8 @@ import (
 
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/utils/clock"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // BatchConfig is how events are gathered.
@@ -165,7 +167,7 @@ func (b *batcher) pass(ctx context.Context) bool {
 			b.log.Error("audit throttle", "plugin", b.plugin, "err", err)
 		}
 	}
-	if err := b.send(ctx, batch); err != nil {
+	if err := panics.Call(b.log, "audit", func() error { return b.send(ctx, batch) }); err != nil {
 		b.log.Error("audit events lost", "plugin", b.plugin, "events", len(batch), "err", err)
 	}
 	return more || b.c.MaxWait <= 0 && b.left()

@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,11 +25,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apiserver/pkg/endpoints/request"
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 	"k8s.io/utils/clock"
 
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Config configures a Source.
@@ -87,11 +90,14 @@ func New(c Config) (*Source, error) {
 	if conf.RootCAs == nil {
 		conf.InsecureSkipVerify = true // as with logs and exec, where no authority is given
 	}
-	return &Source{Config: c, nodes: map[string]*node{}, client: &http.Client{Timeout: patience, Transport: &http.Transport{
+	return &Source{Config: c, nodes: map[string]*node{}, client: &http.Client{Timeout: patience, CheckRedirect: noRedirect, Transport: &http.Transport{
 		DialContext:     (&net.Dialer{Timeout: patience / 2}).DialContext,
 		TLSClientConfig: conf, TLSHandshakeTimeout: patience / 2, ForceAttemptHTTP2: true, IdleConnTimeout: 2 * longest,
 	}}}, nil
 }
+
+// noRedirect keeps a node from sending the API server, with its client certificate, elsewhere.
+func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // Nodes are the metrics of the nodes that the request is about; those that do not answer
 // are left out.
@@ -213,7 +219,11 @@ func (s *Source) measure(ctx context.Context, nodes []*corev1.Node) map[string]*
 	g.SetLimit(atOnce)
 	for _, n := range nodes {
 		g.Go(func() error {
-			w, err := s.nodeOf(n.Name).measure(ctx, s, n)
+			var w *window
+			err := panics.Call(s.Log, "metricsapi", func() (err error) {
+				w, err = s.nodeOf(n.Name).measure(ctx, s, n)
+				return err
+			})
 			if err != nil {
 				if ctx.Err() == nil {
 					s.Log.Warn("read a node's metrics", "node", n.Name, "err", err)
@@ -312,7 +322,7 @@ func address(n *corev1.Node) (string, error) {
 	port := cmp.Or(n.Status.DaemonEndpoints.KubeletEndpoint.Port, 10250)
 	for _, t := range []corev1.NodeAddressType{corev1.NodeInternalIP, corev1.NodeExternalIP, corev1.NodeHostName} {
 		for _, a := range n.Status.Addresses {
-			if a.Type == t && a.Address != "" {
+			if a.Type == t && (net.ParseIP(a.Address) != nil || len(validation.IsDNS1123Subdomain(strings.ToLower(a.Address))) == 0) {
 				return net.JoinHostPort(a.Address, fmt.Sprint(port)), nil
 			}
 		}

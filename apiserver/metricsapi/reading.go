@@ -1,19 +1,19 @@
 package metricsapi
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
+	"reflect"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
+
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 type podKey struct{ namespace, name string }
@@ -99,7 +99,14 @@ func (s *Source) summary(ctx context.Context, n *corev1.Node) (*window, error) {
 	}
 	defer func() { _ = body.Close() }()
 	var sum statsapi.Summary
-	if err := json.NewDecoder(body).Decode(&sum); err != nil {
+	data, err := io.ReadAll(body)
+	if err == nil {
+		err = decodelimit.JSON(data, reflect.TypeFor[statsapi.Summary]())
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &sum)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("decode the summary: %w", err)
 	}
 	w := &window{pods: map[podKey]map[string]usage{}}
@@ -144,126 +151,8 @@ func (s *Source) get(ctx context.Context, n *corev1.Node, path string) (io.ReadC
 		_ = resp.Body.Close()
 		return nil, fmt.Errorf("ask the kubelet: GET %s: %s: %s", path, resp.Status, strings.TrimSpace(string(text)))
 	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{io.LimitReader(resp.Body, 64<<20), resp.Body}, nil
+	return http.MaxBytesReader(nil, resp.Body, maxResponse), nil
 }
 
-// parse reads the families that count here, in Prometheus' text format; samples without a
-// timestamp are of now.
-func parse(r io.Reader, now time.Time) (*reading, error) {
-	out := &reading{pods: map[podKey]map[string]*counters{}}
-	in := bufio.NewScanner(r)
-	in.Buffer(nil, 1<<20)
-	for in.Scan() {
-		line := in.Text()
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		s, err := parseSample(line, now)
-		if err != nil {
-			return nil, fmt.Errorf("metrics of the kubelet: %q: %w", line, err)
-		}
-		c := &out.node
-		if strings.HasPrefix(s.name, "container_") {
-			key := podKey{s.labels["namespace"], s.labels["pod"]}
-			if out.pods[key] == nil {
-				out.pods[key] = map[string]*counters{}
-			}
-			if c = out.pods[key][s.labels["container"]]; c == nil {
-				c = &counters{}
-				out.pods[key][s.labels["container"]] = c
-			}
-		}
-		switch s.name {
-		case "node_cpu_usage_seconds_total", "container_cpu_usage_seconds_total":
-			c.cpu, c.at = s.value, s.at
-		case "node_memory_working_set_bytes", "container_memory_working_set_bytes":
-			c.memory = uint64(max(0, s.value))
-		case "container_start_time_seconds":
-			c.started = time.Unix(0, int64(s.value*1e9))
-		}
-	}
-	if err := in.Err(); err != nil {
-		return nil, fmt.Errorf("metrics of the kubelet: %w", err)
-	}
-	if out.node.at.IsZero() {
-		return nil, errors.New("metrics of the kubelet: it does not tell the node's use of CPU")
-	}
-	return out, nil
-}
-
-type sample struct {
-	name   string
-	labels map[string]string
-	value  float64
-	at     time.Time
-}
-
-// parseSample reads name{label="value",…} value [timestamp in milliseconds].
-func parseSample(line string, now time.Time) (sample, error) {
-	end := strings.IndexAny(line, "{ \t")
-	if end <= 0 {
-		return sample{}, errors.New("no value")
-	}
-	s := sample{name: line[:end], at: now}
-	rest := line[end:]
-	if rest[0] == '{' {
-		var err error
-		if s.labels, rest, err = parseLabels(rest[1:]); err != nil {
-			return sample{}, err
-		}
-	}
-	f := strings.Fields(rest)
-	if len(f) != 1 && len(f) != 2 {
-		return sample{}, errors.New("want a value and perhaps a timestamp")
-	}
-	var err error
-	if s.value, err = strconv.ParseFloat(f[0], 64); err != nil {
-		return sample{}, errors.New("no number")
-	}
-	if len(f) == 2 {
-		ms, err := strconv.ParseInt(f[1], 10, 64)
-		if err != nil {
-			return sample{}, errors.New("no timestamp")
-		}
-		s.at = time.UnixMilli(ms)
-	}
-	return s, nil
-}
-
-// parseLabels reads label="value",… up to the brace that closes them.
-func parseLabels(text string) (map[string]string, string, error) {
-	out := map[string]string{}
-	for {
-		text = strings.TrimLeft(text, " ,")
-		if rest, ok := strings.CutPrefix(text, "}"); ok {
-			return out, rest, nil
-		}
-		name, rest, ok := strings.Cut(text, `="`)
-		if !ok {
-			return nil, "", errors.New("labels do not end")
-		}
-		var value strings.Builder
-		i := 0
-		for ; i < len(rest) && rest[i] != '"'; i++ {
-			if rest[i] != '\\' || i+1 == len(rest) {
-				value.WriteByte(rest[i])
-				continue
-			}
-			i++
-			switch rest[i] {
-			case 'n':
-				value.WriteByte('\n')
-			default: // \\ and \"
-				value.WriteByte(rest[i])
-			}
-		}
-		if i == len(rest) {
-			return nil, "", errors.New("a label does not end")
-		}
-		out[strings.TrimSpace(name)] = value.String()
-		text = rest[i+1:]
-	}
-}
+// maxResponse bounds a kubelet's response. A container takes about 1 KiB of it.
+const maxResponse = 4 << 20

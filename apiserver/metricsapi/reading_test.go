@@ -40,18 +40,14 @@ resource_scrape_error 0
 
 func TestParseTellsWhatIsWrong(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                "does not tell the node's use",
-		"node_cpu":                        "no value",
-		"{a=\"b\"} 1":                     "no value",
-		"x{a=\"b\"":                       "labels do not end",
-		"x{a=\"b":                         "a label does not end",
-		"x{a=\"b\\":                       "a label does not end",
-		"x{a} 1":                          "labels do not end",
-		"x many":                          "no number",
-		"x 1 soon":                        "no timestamp",
-		"x 1 2 3":                         "want a value",
-		"resource_scrape_error 1":         "does not tell the node's use",
-		"x " + strings.Repeat("1", 2<<20): "token too long",
+		"":                                  "do not include the node's CPU",
+		"resource_scrape_error 1":           "do not include the node's CPU",
+		"node_cpu_usage_seconds_total NaN":  "do not include the node's CPU",
+		"node_cpu":                          "line 1",
+		"x{a=\"b":                           "line 1",
+		"x 1\nx many":                       "line 2",
+		"x 1 soon":                          "timestamp",
+		strings.Repeat("x 1\n", maxLines+1): "more than 50000 lines",
 	} {
 		if _, err := parse(strings.NewReader(text), time.Unix(0, 0)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: %v, want %q", text, err, want)
