@@ -19,6 +19,7 @@ import (
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
 	"github.com/skiff-k8s/skiff/apiserver/seams"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // cleanupRound is how long the objects of a definition may take to go before its
@@ -43,8 +44,17 @@ func (c *Controller) startCleanup(ctx context.Context, d *apiextensionsv1.Custom
 	s.stop = stop
 	cleaning.Go(func() {
 		defer stop()
-		if err := c.cleanup(ctx, d, s); err != nil && ctx.Err() == nil {
-			c.Log.Warn("clean up custom resource definition", "name", d.Name, "err", err)
+		for {
+			err := panics.Call(c.Log, "crd", func() error { return c.cleanup(ctx, d, s) })
+			if err == nil || ctx.Err() != nil {
+				return
+			}
+			c.Log.Warn("cannot clean up CustomResourceDefinition; retrying", "name", d.Name, "err", err)
+			select {
+			case <-ctx.Done():
+				return
+			case <-c.Clock.After(5 * time.Second):
+			}
 		}
 	})
 }

@@ -21,6 +21,9 @@ import (
 
 func equalJSON(a, b any) bool { return apiequality.Semantic.DeepEqual(a, b) }
 
+// maxUnions bounds the commas in the JSONPath of a printer column.
+const maxUnions = 8
+
 // table is how objects of a version print: their name and the columns that the definition names, or
 // their age.
 func (v *version) table() ([]metav1.TableColumnDefinition, func(runtime.Object, time.Time) []any) {
@@ -36,6 +39,9 @@ func (v *version) table() ([]metav1.TableColumnDefinition, func(runtime.Object, 
 		p := jsonpath.New(c.Name).AllowMissingKeys(true)
 		if err := p.Parse("{" + c.JSONPath + "}"); err != nil {
 			p = nil // validation does not let it in; the column stays empty
+		}
+		if strings.Count(c.JSONPath, "..") > 1 || strings.Count(c.JSONPath, ",") > maxUnions {
+			p = nil // each recursive descent and each union multiplies the intermediate results
 		}
 		description := c.Description
 		if description == "" {

@@ -29,6 +29,7 @@ import (
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
 	"github.com/skiff-k8s/skiff/apiserver/seams"
 	"github.com/skiff-k8s/skiff/apiserver/webhook"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Caches are those that resources can be added to.
@@ -168,7 +169,7 @@ func (c *Controller) Run(ctx context.Context) error {
 }
 
 func (c *Controller) process(ctx context.Context, name string, cleaning *sync.WaitGroup) {
-	err := c.sync(ctx, name, cleaning)
+	err := panics.Call(c.Log, "crd", func() error { return c.sync(ctx, name, cleaning) })
 	if err == nil {
 		delete(c.retries, name)
 		c.noteInitial(name)
@@ -304,7 +305,11 @@ func (c *Controller) sync(ctx context.Context, name string, cleaning *sync.WaitG
 	next, differs := decideStatus(d, all)
 	// Served first, said afterwards: who sees Established can use it.
 	if apihelpers.IsCRDConditionTrue(next, apiextensionsv1.Established) {
-		if err := c.serve(next); err != nil {
+		if err := panics.Call(c.Log, "crd", func() error { return c.serve(next) }); err != nil {
+			if d.DeletionTimestamp != nil && c.served[name] == nil && !apihelpers.IsCRDConditionTrue(d, apiextensionsv1.Established) {
+				c.startCleanup(ctx, d, cleaning) // it never had objects, and must stay deletable
+				return nil
+			}
 			return err
 		}
 	}

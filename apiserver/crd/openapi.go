@@ -24,7 +24,7 @@ func (v *version) openAPI() *spec.Schema {
 func (v *version) kindSchema(metadata *spec.Schema) *spec.Schema {
 	s := &spec.Schema{SchemaProps: spec.SchemaProps{Type: spec.StringOrArray{"object"}}}
 	if v.schema != nil && len(structuralschema.ValidateStructural(nil, v.schema)) == 0 {
-		s = v.schema.Unfold().ToKubeOpenAPI()
+		s = v.schema.DeepCopy().Unfold().ToKubeOpenAPI()
 		s.SetProperty("metadata", *metadata)
 		addType(s)
 		addEmbedded(s, metadata)

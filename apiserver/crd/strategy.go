@@ -97,6 +97,9 @@ func (v *version) specChanged(obj, old runtime.Object) bool {
 // validate checks an object against its schema, list types and rules. On update what
 // was wrong before and did not change is let through (KEP-4008).
 func (v *version) validate(ctx context.Context, obj, old *unstructured.Unstructured) field.ErrorList {
+	if !defaultsFit(obj.Object, v.schema) {
+		return defaultsTooLarge()
+	}
 	c, err := v.checks()
 	if err != nil {
 		return field.ErrorList{field.InternalError(nil, err)}
@@ -125,6 +128,9 @@ func (v *version) validate(ctx context.Context, obj, old *unstructured.Unstructu
 }
 
 func (v *version) validateStatus(ctx context.Context, obj, old *unstructured.Unstructured) field.ErrorList {
+	if !defaultsFit(obj.Object, v.schema) {
+		return defaultsTooLarge()
+	}
 	c, err := v.checks()
 	if err != nil {
 		return field.ErrorList{field.InternalError(nil, err)}

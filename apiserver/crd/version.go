@@ -120,9 +120,9 @@ func (v *version) prune(obj runtime.Object) []string {
 	return unknown
 }
 
-// fill sets the schema's defaults.
+// fill sets the schema's defaults, unless they are too large; validation then rejects the object.
 func (v *version) fill(obj runtime.Object) {
-	if u, ok := obj.(*unstructured.Unstructured); ok && v.schema != nil {
+	if u, ok := obj.(*unstructured.Unstructured); ok && v.schema != nil && defaultsFit(u.Object, v.schema) {
 		defaulting.Default(u.Object, v.schema)
 	}
 }

@@ -88,7 +88,7 @@ func (h *Handler) refresh() error {
 			return nil
 		}
 	}
-	h.changed = h.Source.Changed()
+	changed := h.Source.Changed()
 	groups := map[string]*group{}
 	for _, s := range h.Source.All() {
 		gv := schema.GroupVersion{Group: s.Group, Version: s.Version}
@@ -104,10 +104,7 @@ func (h *Handler) refresh() error {
 	}
 	paths := map[string]entry{}
 	for p, g := range groups {
-		hash, err := h.fingerprint(g)
-		if err != nil {
-			return err
-		}
+		hash := h.fingerprint(g)
 		g.hash = hash
 		paths[p] = entry{"/openapi/v3/" + p + "?hash=" + hash}
 	}
@@ -115,17 +112,25 @@ func (h *Handler) refresh() error {
 	if err != nil {
 		return fmt.Errorf("encoding the OpenAPI index: %w", err)
 	}
-	h.groups, h.index, h.v2 = groups, index, nil
+	h.changed, h.groups, h.index, h.v2 = changed, groups, index, nil
 	return nil
+}
+
+// current returns the group versions and their index. Neither is modified afterwards.
+func (h *Handler) current() (map[string]*group, []byte, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	err := h.refresh()
+	return h.groups, h.index, err
 }
 
 // form is raised when documents change although neither resources nor schemas do:
 // clients keep documents for ever under their hash.
-const form = 4
+const form = 5
 
 // fingerprint changes whenever the document does, without building it: built-in
 // schemas change with the version only.
-func (h *Handler) fingerprint(g *group) (string, error) {
+func (h *Handler) fingerprint(g *group) string {
 	sum := sha256.New()
 	fmt.Fprintln(sum, form, h.Version, g.gv)
 	for _, s := range g.served {
@@ -137,14 +142,10 @@ func (h *Handler) fingerprint(g *group) (string, error) {
 			fmt.Fprintln(sum, e.Subresource, e.Kind)
 		}
 		if s.OpenAPI != nil {
-			b, err := json.Marshal(s.OpenAPI())
-			if err != nil {
-				return "", fmt.Errorf("encoding the schema of %s: %w", s.GVK(), err)
-			}
-			sum.Write(b)
+			sum.Write(h.customSchema(s))
 		}
 	}
-	return strings.ToUpper(hex.EncodeToString(sum.Sum(nil))), nil
+	return strings.ToUpper(hex.EncodeToString(sum.Sum(nil)))
 }
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
@@ -166,10 +167,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 func (h *Handler) serveIndex(w http.ResponseWriter, _ *http.Request) {
-	h.mu.Lock()
-	err := h.refresh()
-	index := h.index
-	h.mu.Unlock()
+	_, index, err := h.current()
 	if err != nil {
 		h.broken(w, err)
 		return
@@ -187,10 +185,8 @@ func (h *Handler) broken(w http.ResponseWriter, err error) {
 
 // serveGroup serves one document. A URL that carries its hash never changes.
 func (h *Handler) serveGroup(w http.ResponseWriter, req *http.Request, path string) {
-	h.mu.Lock()
-	err := h.refresh()
-	g := h.groups[path]
-	h.mu.Unlock()
+	groups, _, err := h.current()
+	g := groups[path]
 	switch {
 	case err != nil:
 		h.broken(w, err)
@@ -206,7 +202,7 @@ func (h *Handler) serveGroup(w http.ResponseWriter, req *http.Request, path stri
 	head := w.Header()
 	if hash := req.URL.Query().Get("hash"); hash != "" {
 		if hash != g.hash {
-			u := url.URL{Path: req.URL.Path, RawQuery: "hash=" + g.hash}
+			u := url.URL{Path: "/openapi/v3/" + path, RawQuery: "hash=" + g.hash}
 			http.Redirect(w, req, u.String(), http.StatusMovedPermanently)
 			return
 		}

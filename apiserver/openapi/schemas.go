@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/skiff-k8s/skiff/apiserver/seams"
 )
@@ -30,6 +32,8 @@ type schemas struct {
 	used map[string]json.RawMessage
 	// names of kinds and of list kinds.
 	names map[schema.GroupVersionKind]string
+	// custom are the names of the schemas that users wrote.
+	custom []string
 }
 
 var reference = regexp.MustCompile(`"\$ref":\s*"#/components/schemas/([^"]+)"`)
@@ -41,10 +45,10 @@ func (h *Handler) schemas(served []*seams.Served) (*schemas, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading the built-in schemas: %w", err)
 		}
-		s.all = all
+		maps.Copy(s.all, all)
 	}
 	for _, r := range served {
-		if err := s.add(r); err != nil {
+		if err := s.add(r, h.customSchema); err != nil {
 			return nil, err
 		}
 		for _, e := range h.Source.EndpointsOf(r.GVR()) {
@@ -69,7 +73,7 @@ func (h *Handler) schemas(served []*seams.Served) (*schemas, error) {
 }
 
 // add registers the kind and list kind of a resource.
-func (s *schemas) add(r *seams.Served) error {
+func (s *schemas) add(r *seams.Served, encode func(*seams.Served) []byte) error {
 	if r.OpenAPI == nil {
 		if r.New != nil {
 			s.name(r.GVK(), r.New())
@@ -79,14 +83,10 @@ func (s *schemas) add(r *seams.Served) error {
 		}
 		return nil
 	}
-	name := customName(r.GVK())
-	b, err := json.Marshal(r.OpenAPI())
-	if err != nil {
-		return fmt.Errorf("encoding the schema of %s: %w", r.GVK(), err)
+	if s.names[r.GVK()] != "" || s.names[listKind(r)] != "" {
+		return nil // the kind belongs to a built-in resource of the same group
 	}
-	if b, err = withKind(b, r.GVK()); err != nil {
-		return err
-	}
+	name, listName := s.freeName(r.GVK()), s.freeName(listKind(r))
 	list, err := json.Marshal(map[string]any{
 		"description": r.Kind + "List is a list of " + r.Kind, "type": "object", "required": []string{"items"},
 		"properties": map[string]any{
@@ -100,26 +100,25 @@ func (s *schemas) add(r *seams.Served) error {
 	if err != nil {
 		return err
 	}
-	s.all = with(s.all, name, b)
-	s.all = with(s.all, customName(listKind(r)), list)
-	s.names[r.GVK()], s.names[listKind(r)] = name, customName(listKind(r))
+	s.all[name], s.all[listName] = encode(r), list
+	s.names[r.GVK()], s.names[listKind(r)] = name, listName
+	s.custom = append(s.custom, name)
 	return nil
 }
 
-// with adds to a map that may be shared.
-func with(m map[string]json.RawMessage, k string, v json.RawMessage) map[string]json.RawMessage {
-	out := make(map[string]json.RawMessage, len(m)+1)
-	for a, b := range m {
-		out[a] = b
+// freeName names a custom kind's schema without replacing a built-in one.
+func (s *schemas) freeName(gvk schema.GroupVersionKind) string {
+	name := customName(gvk)
+	for s.all[name] != nil {
+		name += "_v2"
 	}
-	out[k] = v
-	return out
+	return name
 }
 
 // withKind gives a custom schema the extension that ties it to its kind.
 func withKind(b []byte, gvk schema.GroupVersionKind) ([]byte, error) {
 	m := map[string]any{}
-	if err := json.Unmarshal(b, &m); err != nil {
+	if err := utiljson.Unmarshal(b, &m); err != nil { // keeps large integers exact
 		return nil, fmt.Errorf("the schema of %s: %w", gvk, err)
 	}
 	wrapReferences(m)

@@ -7,12 +7,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
-	openapi_v2 "github.com/google/gnostic-models/openapiv2"
 	"google.golang.org/protobuf/proto"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/skiff-k8s/skiff/apiserver/seams"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // v2Document is the one document of version 2.
@@ -24,44 +26,26 @@ type v2Document struct {
 const protoV2 = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 func (h *Handler) serveV2(w http.ResponseWriter, req *http.Request) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if err := h.refresh(); err != nil {
+	// Old clients write the media type with an @ where newer ones have a dot.
+	accept := strings.ReplaceAll(req.Header.Get("Accept"), "@", ".")
+	asProto := strings.Contains(accept, protoV2)
+	doc, err := h.currentV2(asProto)
+	if err != nil {
 		h.broken(w, err)
 		return
 	}
-	if h.v2 == nil {
-		b, err := h.documentV2()
-		if err != nil {
-			h.broken(w, err)
-			return
-		}
-		sum := sha256.Sum256(b)
-		h.v2 = &v2Document{json: b, etag: `"` + strings.ToUpper(hex.EncodeToString(sum[:])) + `"`}
-	}
 	head := w.Header()
-	head.Set("Etag", h.v2.etag)
+	head.Set("Etag", doc.etag)
 	head.Set("Vary", "Accept-Encoding")
 	head.Add("Vary", "Accept")
-	if req.Header.Get("If-None-Match") == h.v2.etag {
+	if req.Header.Get("If-None-Match") == doc.etag {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
-	body, media := h.v2.json, "application/json"
-	// Old clients write the media type with an @ where newer ones have a dot.
-	if a := strings.ReplaceAll(req.Header.Get("Accept"), "@", "."); strings.Contains(a, protoV2) {
-		if h.v2.proto == nil {
-			doc, err := openapi_v2.ParseDocument(h.v2.json)
-			if err == nil {
-				h.v2.proto, err = proto.Marshal(doc)
-			}
-			if err != nil {
-				h.broken(w, fmt.Errorf("encoding OpenAPI v2 as protobuf: %w", err))
-				return
-			}
-		}
-		body, media = h.v2.proto, protoV2
-	} else if a != "" && !acceptsJSON(a) {
+	body, media := doc.json, "application/json"
+	if asProto {
+		body, media = doc.proto, protoV2
+	} else if accept != "" && !acceptsJSON(accept) {
 		http.Error(w, "only the following media types are accepted: application/json, "+protoV2, http.StatusNotAcceptable)
 		return
 	}
@@ -69,6 +53,33 @@ func (h *Handler) serveV2(w http.ResponseWriter, req *http.Request) {
 	if _, err := w.Write(body); err != nil {
 		h.Logger.Debug("client went away", "err", err)
 	}
+}
+
+// currentV2 returns a copy of the document, so that a slow client does not hold the lock.
+func (h *Handler) currentV2(withProto bool) (v2Document, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err := h.refresh(); err != nil {
+		return v2Document{}, err
+	}
+	if h.v2 == nil {
+		b, err := h.documentV2()
+		if err != nil {
+			return v2Document{}, err
+		}
+		sum := sha256.Sum256(b)
+		h.v2 = &v2Document{json: b, etag: `"` + strings.ToUpper(hex.EncodeToString(sum[:])) + `"`}
+	}
+	if withProto && h.v2.proto == nil {
+		doc, err := parseV2(h.v2.json)
+		if err == nil {
+			h.v2.proto, err = proto.Marshal(doc)
+		}
+		if err != nil {
+			return v2Document{}, fmt.Errorf("encoding OpenAPI v2 as protobuf: %w", err)
+		}
+	}
+	return *h.v2, nil
 }
 
 // documentV2 builds the whole document.
@@ -91,6 +102,15 @@ func (h *Handler) documentV2() ([]byte, error) {
 			return nil, fmt.Errorf("schema %s: %w", n, err)
 		}
 	}
+	for gvk, name := range s.names {
+		if !slices.Contains(s.custom, name) {
+			continue
+		}
+		if err := panics.Call(h.Logger, "openapi", func() error { return checkV2(definitions[name]) }); err != nil {
+			h.Logger.Warn("the schema cannot be expressed in OpenAPI v2; publishing the kind without its fields", "kind", gvk, "err", err)
+			definitions[name] = openSchema(gvk)
+		}
+	}
 	return json.Marshal(map[string]any{
 		"swagger":     "2.0",
 		"info":        map[string]any{"title": "Kubernetes", "version": h.Version},
@@ -108,7 +128,7 @@ func (h *Handler) documentV2() ([]byte, error) {
 func downgrade(b json.RawMessage) (json.RawMessage, error) {
 	b = bytes.ReplaceAll(b, []byte(schemaRef), []byte("#/definitions/"))
 	var v map[string]any
-	if err := json.Unmarshal(b, &v); err != nil {
+	if err := utiljson.Unmarshal(b, &v); err != nil {
 		return nil, err
 	}
 	if v[preserve] == true { // anything goes: any property listed would close the schema
@@ -141,6 +161,9 @@ func down(t map[string]any) map[string]any {
 		delete(t, k)
 	}
 	loosen(t)
+	if values, ok := t["additionalProperties"].(map[string]any); ok && values["nullable"] == true {
+		delete(t, "required")
+	}
 	for _, k := range []string{"items", "additionalProperties"} {
 		if s, ok := t[k].(map[string]any); ok {
 			t[k] = down(s)
@@ -152,7 +175,7 @@ func down(t map[string]any) map[string]any {
 			if !ok {
 				continue
 			}
-			if s["nullable"] == true {
+			if s["nullable"] == true && t["required"] != nil {
 				t["required"] = without(t["required"], name)
 			}
 			ps[name] = down(s)
