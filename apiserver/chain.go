@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"runtime/debug"
 	"strings"
 	"time"
 
@@ -21,9 +20,10 @@ import (
 	"github.com/skiff-k8s/skiff/apiserver/audit"
 	"github.com/skiff-k8s/skiff/apiserver/authn"
 	"github.com/skiff-k8s/skiff/apiserver/authz"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
-// requestTimeout bounds what is not long-running.
+// requestTimeout is the default of Config.RequestTimeout.
 const requestTimeout = 60 * time.Second
 
 // chain composes the filters; a request passes them from the bottom of this function up.
@@ -32,16 +32,16 @@ func (s *Server) chain() http.Handler {
 	if s.c.Aggregate != nil {
 		h = s.c.Aggregate(h, s.fail)
 	}
-	h = s.authorize(h)
+	h = s.authorize(unbound(h))
 	h = s.limit(h)
 	h = s.impersonate(h)
 	if s.c.Audit != nil {
-		h = s.c.Audit.Wrap(h, streaming, func(w http.ResponseWriter, req *http.Request, err error) {
+		h = s.c.Audit.Wrap(h, longRunning, func(w http.ResponseWriter, req *http.Request, err error) {
 			s.fail(w, req, apierrors.NewInternalError(err))
 		})
 	}
 	h = s.authenticate(h)
-	h = s.enter(h)
+	h = s.enter(s.recover(h)) // here too, so that metrics count the 500
 	h = s.balance(h)
 	return s.recover(h)
 }
@@ -57,7 +57,10 @@ func (s *Server) recover(next http.Handler) http.Handler {
 			if p == http.ErrAbortHandler { // a proxy's way to break off
 				panic(p)
 			}
-			s.log.Error("panic while serving", "method", req.Method, "path", req.URL.Path, "panic", p, "stack", string(debug.Stack()))
+			_ = panics.Record(s.log.With("method", req.Method, "path", req.URL.Path), "apiserver", p)
+			if m, ok := w.(*measured); ok && m.code != 0 {
+				panic(http.ErrAbortHandler) // the client must not take a partial response for a whole one
+			}
 			http.Error(w, "This request caused apiserver to panic. Look in the logs for details.", http.StatusInternalServerError)
 		}()
 		next.ServeHTTP(w, req)
@@ -67,6 +70,12 @@ func (s *Server) recover(next http.Handler) http.Handler {
 // enter finds out what the request is about and sets what every answer has.
 func (s *Server) enter(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		d, invalidTimeout := timeout(req, s.c.RequestTimeout)
+		if invalidTimeout != nil {
+			d = s.c.RequestTimeout
+		}
+		limit := startDeadline(w, req, d)
+		defer limit.finish(false)
 		info, err := s.resolver.NewRequestInfo(req)
 		if err != nil {
 			s.fail(w, req, apierrors.NewBadRequest(err.Error()))
@@ -80,11 +89,12 @@ func (s *Server) enter(next http.Handler) http.Handler {
 			ctx = s.c.Audit.Begin(ctx, id)
 		}
 		ctx = warning.WithWarningRecorder(ctx, &warnings{header: h})
-		if !longRunning(req, info) {
-			d, err := timeout(req)
-			if err != nil {
+		if longRunning(req, info) {
+			ctx = context.WithValue(ctx, deadlineKey{}, limit)
+		} else {
+			if invalidTimeout != nil {
 				req = req.WithContext(ctx)
-				s.fail(audit.Failed(w, req), req, err)
+				s.fail(audit.Failed(w, req), req, invalidTimeout)
 				return
 			}
 			var cancel context.CancelFunc
@@ -92,26 +102,27 @@ func (s *Server) enter(next http.Handler) http.Handler {
 			defer cancel()
 		}
 		m := s.metrics.begin(w, info)
+		m.hijacked = func() { limit.finish(true) }
 		defer m.end()
 		next.ServeHTTP(m, req.WithContext(ctx))
 	})
 }
 
-// timeout is the client's ?timeout=, at most requestTimeout.
-func timeout(req *http.Request) (time.Duration, error) {
+// timeout is the client's ?timeout=, at most limit.
+func timeout(req *http.Request, limit time.Duration) (time.Duration, error) {
 	if !strings.Contains(req.URL.RawQuery, "timeout=") {
-		return requestTimeout, nil
+		return limit, nil
 	}
 	v := req.URL.Query().Get("timeout")
 	if v == "" {
-		return requestTimeout, nil
+		return limit, nil
 	}
 	d, err := time.ParseDuration(v)
 	if err != nil {
 		return 0, apierrors.NewBadRequest("invalid timeout specified in the request URL - time: " + strings.TrimPrefix(err.Error(), "time: "))
 	}
-	if d <= 0 || d > requestTimeout {
-		d = requestTimeout
+	if d <= 0 || d > limit {
+		d = limit
 	}
 	return d, nil
 }
@@ -123,14 +134,9 @@ func auditID(req *http.Request) string {
 	return uuid.NewString()
 }
 
-// streaming requests are audited when their answer begins, too.
-func streaming(req *http.Request, info *request.RequestInfo) bool {
-	return info.Verb != "deletecollection" && longRunning(req, info)
-}
-
 // longRunning requests have no timeout and no place in the limits.
 func longRunning(req *http.Request, info *request.RequestInfo) bool {
-	if info.Verb == "watch" || info.Verb == "proxy" || info.Verb == "deletecollection" {
+	if info.Verb == "watch" || info.Verb == "proxy" {
 		return true
 	}
 	if info.IsResourceRequest {
@@ -163,9 +169,21 @@ func (s *Server) authenticate(next http.Handler) http.Handler {
 				return
 			}
 			u = resp.User
+			dropIdentity(req.Header)
 		}
 		next.ServeHTTP(w, req.WithContext(request.WithUser(req.Context(), u)))
 	})
+}
+
+// dropIdentity removes the client's credentials and claimed identity, so that no proxied pod,
+// kubelet or extension server receives them.
+func dropIdentity(h http.Header) {
+	for name := range h {
+		switch {
+		case name == "Authorization", name == "X-Remote-User", name == "X-Remote-Uid", name == "X-Remote-Group", strings.HasPrefix(name, "X-Remote-Extra-"):
+			delete(h, name)
+		}
+	}
 }
 
 // impersonate lets a user who may do so act as another, by the Impersonate-* headers.

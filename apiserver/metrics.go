@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -9,12 +10,17 @@ import (
 	goruntime "runtime"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/utils/clock"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // metrics counts requests under upstream's names, in the Prometheus text format.
@@ -22,6 +28,7 @@ type metrics struct {
 	clock   clock.PassiveClock
 	started time.Time
 	dropped atomic.Int64
+	serves  func(gvr schema.GroupVersionResource, subresource string) bool
 
 	mu       sync.Mutex
 	requests map[requestKey]*requestCount
@@ -56,6 +63,8 @@ type measured struct {
 	begun time.Time
 	kind  string
 	code  int
+	// hijacked is called when the handler takes over the connection.
+	hijacked func()
 }
 
 func (m *metrics) begin(w http.ResponseWriter, info *request.RequestInfo) *measured {
@@ -76,25 +85,43 @@ func (r *measured) end() {
 	if code == 0 {
 		code = http.StatusOK
 	}
-	k := requestKey{verb: r.info.Verb, code: code}
-	if !slices.Contains(knownVerbs, k.verb) {
-		k.verb = "other"
-	}
-	if r.info.IsResourceRequest {
-		k.group, k.version, k.resource, k.subresource = r.info.APIGroup, r.info.APIVersion, r.info.Resource, r.info.Subresource
-	}
-	if code == http.StatusNotFound || code == http.StatusForbidden || code == http.StatusUnauthorized {
-		k.group, k.version, k.resource, k.subresource = "", "", "", "" // anybody can invent names
-	}
+	k := r.m.key(r.info, code)
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
 	c := r.m.requests[k]
+	if c == nil && len(r.m.requests) >= maxSeries {
+		k = requestKey{verb: k.verb, code: k.code}
+		c = r.m.requests[k]
+	}
 	if c == nil {
+		for _, label := range []*string{&k.group, &k.version, &k.resource, &k.subresource, &k.verb} {
+			*label = strings.Clone(*label) // a substring would keep the whole URL in memory
+		}
 		c = &requestCount{}
 		r.m.requests[k] = c
 	}
 	c.count++
 	c.seconds += r.m.clock.Since(r.begun).Seconds()
+}
+
+// maxSeries bounds the series that name a resource. Further requests are counted without one.
+const maxSeries = 10000
+
+// key names the resource only if it exists: it is served here, or an extension server accepted
+// the request.
+func (m *metrics) key(info *request.RequestInfo, code int) requestKey {
+	k := requestKey{verb: info.Verb, code: code}
+	if !slices.Contains(knownVerbs, k.verb) {
+		k.verb = "other"
+	}
+	if !info.IsResourceRequest || code == http.StatusNotFound || code == http.StatusForbidden || code == http.StatusUnauthorized {
+		return k
+	}
+	gvr := schema.GroupVersionResource{Group: info.APIGroup, Version: info.APIVersion, Resource: info.Resource}
+	if m.serves(gvr, info.Subresource) || code < http.StatusMultipleChoices && len(validation.IsDNS1123Subdomain(gvr.Group+gvr.Version+gvr.Resource+info.Subresource)) == 0 {
+		k.group, k.version, k.resource, k.subresource = gvr.Group, gvr.Version, gvr.Resource, info.Subresource
+	}
+	return k
 }
 
 // knownVerbs bound what clients can make the server count.
@@ -105,6 +132,11 @@ func (r *measured) WriteHeader(code int) {
 		r.code = code
 	}
 	r.ResponseWriter.WriteHeader(code)
+}
+
+func (r *measured) Write(p []byte) (int, error) {
+	r.code = cmp.Or(r.code, http.StatusOK)
+	return r.ResponseWriter.Write(p)
 }
 
 func (r *measured) Flush() {
@@ -119,6 +151,7 @@ func (r *measured) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, fmt.Errorf("the connection (%T) can not be upgraded; upgrades need HTTP/1.1", r.ResponseWriter)
 	}
 	r.code = http.StatusSwitchingProtocols
+	r.hijacked()
 	return h.Hijack()
 }
 
@@ -152,6 +185,7 @@ func (m *metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	for _, write := range m.more {
 		write(w)
 	}
+	_ = panics.WriteMetrics(w) // fails only if the client disconnected
 	var ms goruntime.MemStats
 	goruntime.ReadMemStats(&ms)
 	fmt.Fprintf(w, "# HELP go_goroutines Number of goroutines.\n# TYPE go_goroutines gauge\ngo_goroutines %d\n", goruntime.NumGoroutine())

@@ -88,6 +88,12 @@ type Config struct {
 	// bound concurrent reads and writes; 0: the constants of that name.
 	Flow                     *flowcontrol.Controller
 	MaxInFlight, MaxMutating int
+	// RequestTimeout bounds requests that are not long-running, and each write of a watch; 0: one minute.
+	RequestTimeout time.Duration
+	// MinWatchTimeout is the shortest lifetime of a watch that sets no timeout; 0: 30 minutes.
+	MinWatchTimeout time.Duration
+	// MaxStreams bounds the concurrent requests on one HTTP/2 connection; 0: 250.
+	MaxStreams int
 	// GoawayChance is of how many HTTP/2 requests, from 0 to 1, one ends its connection once all
 	// that is in work on it is through, so that balancers may spread clients anew.
 	GoawayChance float64
@@ -146,6 +152,7 @@ func New(c Config) (*Server, error) {
 	}
 	c.MaxInFlight = cmp.Or(c.MaxInFlight, MaxInFlight)
 	c.MaxMutating = cmp.Or(c.MaxMutating, MaxMutating)
+	c.RequestTimeout = cmp.Or(c.RequestTimeout, requestTimeout)
 	if c.ShutdownGrace == 0 {
 		c.ShutdownGrace = 10 * time.Second
 	}
@@ -156,9 +163,10 @@ func New(c Config) (*Server, error) {
 	s.registry = rest.NewRegistry(rest.Config{
 		Caches: c.Caches, Scheme: c.Scheme, Admission: c.Admission, Authorizer: c.Authorizer,
 		Endpoints: append(kubelets.Endpoints(), c.Endpoints...), Hooks: c.Hooks, Types: s.types,
-		Computed: s.computed(),
-		Clock:    c.Clock, Logger: c.Logger, Stopping: s.stopping, StoppingGrace: c.WatchGrace,
+		Computed: s.computed(), MinTimeout: c.MinWatchTimeout,
+		Clock: c.Clock, Logger: c.Logger, Stopping: s.stopping, StoppingGrace: c.WatchGrace,
 	})
+	s.metrics.serves = s.registry.ServesResource
 	served := serve(c.Scheme, c.Resources)
 	if err := s.registry.Add(append(served, c.Served...)...); err != nil {
 		return nil, fmt.Errorf("apiserver: %w", err)
@@ -200,7 +208,8 @@ func newHTTPServer(h http.Handler, c Config) *http.Server {
 		MaxHeaderBytes:    1 << 20,
 		ErrorLog:          log.New(debugWriter{c.Logger}, "", 0),
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams:          250,
+			MaxConcurrentStreams:          cmp.Or(c.MaxStreams, 250),
+			WriteByteTimeout:              30 * time.Second,
 			MaxReadFrameSize:              64 << 10,
 			MaxReceiveBufferPerConnection: 1 << 20,
 			MaxReceiveBufferPerStream:     256 << 10,

@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"k8s.io/apiserver/pkg/authentication/user"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Transport calls the handler chain directly as u: no TLS and no authentication, but
@@ -40,10 +42,15 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		defer in.Body.Close()
 		defer w.finish()
 		defer func() {
-			if p := recover(); p != nil && p != http.ErrAbortHandler {
-				panic(p)
+			if p := recover(); p != nil {
+				if p != http.ErrAbortHandler {
+					_ = panics.Record(nil, "apiserver", p)
+				}
+				w.WriteHeader(http.StatusInternalServerError)
+				w.abort()
 			}
 		}()
+		defer context.AfterFunc(req.Context(), w.unblock)()
 		t.handler.ServeHTTP(w, in)
 	}()
 	select {
@@ -72,12 +79,14 @@ type response struct {
 	ready  chan struct{}
 	cancel context.CancelFunc
 
-	mu     sync.Mutex
-	more   sync.Cond
-	buf    bytes.Buffer
-	head   bool // the head was sent
-	done   bool // the handler is through
-	closed bool // the client does not want more
+	mu       sync.Mutex
+	more     sync.Cond
+	buf      bytes.Buffer
+	head     bool // the head was sent
+	done     bool // the handler is through
+	aborted  bool // the response is incomplete
+	canceled bool // the client may have stopped reading
+	closed   bool // the client does not want more
 }
 
 // streamBuffer bounds what a streaming handler may be ahead of its reader.
@@ -98,6 +107,10 @@ func (r *response) Write(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for r.head && r.buf.Len() > streamBuffer && !r.closed {
+		if r.canceled {
+			r.aborted = true
+			return 0, errClientGone
+		}
 		r.more.Wait()
 	}
 	if r.closed {
@@ -123,6 +136,20 @@ func (r *response) sendHead() {
 	}
 }
 
+func (r *response) abort() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.aborted = true
+}
+
+// unblock releases a handler that waits for a client whose context is done.
+func (r *response) unblock() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.canceled = true
+	r.more.Broadcast()
+}
+
 func (r *response) finish() {
 	r.WriteHeader(http.StatusOK)
 	r.mu.Lock()
@@ -139,6 +166,9 @@ func (r *response) Read(p []byte) (int, error) {
 	for r.buf.Len() == 0 {
 		if r.closed {
 			return 0, errClientGone
+		}
+		if r.aborted {
+			return 0, io.ErrUnexpectedEOF
 		}
 		if r.done {
 			return 0, io.EOF

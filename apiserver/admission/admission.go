@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -44,7 +45,9 @@ type Config struct {
 	// StorageProtection puts finalizers on volumes and claims; set where the controllers run that
 	// take them off.
 	StorageProtection bool
-	Log               *slog.Logger
+	// NotReadySeconds and UnreachableSeconds are how long pods tolerate such nodes by default; nil: 300.
+	NotReadySeconds, UnreachableSeconds *int64
+	Log                                 *slog.Logger
 	// Clock defaults to the real one.
 	Clock clock.Clock
 }
@@ -72,7 +75,7 @@ func New(c Config) (seams.Chain, error) {
 		&taintNodes{},
 		security,
 		&priority{caches: c.Caches},
-		&defaultTolerationSeconds{},
+		&defaultTolerationSeconds{seconds: map[string]*int64{corev1.TaintNodeNotReady: c.NotReadySeconds, corev1.TaintNodeUnreachable: c.UnreachableSeconds}},
 		&defaultStorageClass{caches: c.Caches},
 	}
 	if c.StorageProtection {

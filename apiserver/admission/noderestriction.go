@@ -233,7 +233,11 @@ func (n *nodeRestriction) claimStatus(name string, a *seams.Attributes) error {
 }
 
 func (n *nodeRestriction) node(name string, a *seams.Attributes) error {
-	if wanted := nameOf(a); wanted != name {
+	wanted := a.Name
+	if obj, ok := a.Object.(*corev1.Node); ok && wanted == "" {
+		wanted = obj.Name // never generateName: a generated name is another node's
+	}
+	if wanted != name {
 		return forbid(a, "node %q is not allowed to modify node %q", name, wanted)
 	}
 	switch a.Operation {

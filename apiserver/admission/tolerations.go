@@ -11,11 +11,14 @@ import (
 
 // defaultTolerationSeconds lets pods stay for five minutes on a node that became
 // unreachable or not ready, unless they say otherwise.
-type defaultTolerationSeconds struct{ mutating }
+type defaultTolerationSeconds struct {
+	mutating
+	seconds map[string]*int64 // by taint; nil: tolerated
+}
 
 const tolerated = 300
 
-func (*defaultTolerationSeconds) Admit(_ context.Context, a *seams.Attributes) error {
+func (d *defaultTolerationSeconds) Admit(_ context.Context, a *seams.Attributes) error {
 	pod, ok := a.Object.(*corev1.Pod)
 	if !ok || !is(a, pods, "") || (a.Operation != seams.Create && a.Operation != seams.Update) {
 		return nil
@@ -26,7 +29,7 @@ func (*defaultTolerationSeconds) Admit(_ context.Context, a *seams.Attributes) e
 		}
 		pod.Spec.Tolerations = append(pod.Spec.Tolerations, corev1.Toleration{
 			Key: taint, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute,
-			TolerationSeconds: ptr.To[int64](tolerated),
+			TolerationSeconds: ptr.To(ptr.Deref(d.seconds[taint], tolerated)),
 		})
 	}
 	return nil

@@ -36,7 +36,10 @@ type Config struct {
 	Caches lookup.Caches
 	// Client authenticates this server, as one that may speak for users, to the others.
 	Client tls.Certificate
-	Log    *slog.Logger
+	// ForwardRedirects passes the redirects of extension servers on to clients, which would
+	// follow them with their credentials.
+	ForwardRedirects bool
+	Log              *slog.Logger
 	// Clock defaults to the real one.
 	Clock clock.Clock
 }
@@ -137,10 +140,10 @@ func (a *Aggregator) Delete(o cacher.Object) {
 
 func (a *Aggregator) change(f func(map[schema.GroupVersion]*remote)) {
 	a.mu.Lock()
+	defer a.mu.Unlock()
 	next := maps.Clone(*a.table.Load())
 	f(next)
 	a.table.Store(&next)
-	a.mu.Unlock()
 	select {
 	case a.wake <- struct{}{}:
 	default:
@@ -154,7 +157,8 @@ func (a *Aggregator) put(t, old map[schema.GroupVersion]*remote, o cacher.Object
 		return
 	}
 	gv := groupVersion(s)
-	if s.Spec.Service == nil {
+	// The core group and APIServices themselves are always local, so that a bad APIService can be deleted.
+	if s.Spec.Service == nil || gv.Group == "" || gv == apiregistrationv1.SchemeGroupVersion {
 		delete(t, gv)
 		return
 	}
@@ -196,7 +200,7 @@ func (a *Aggregator) newTransport(s *apiregistrationv1.APIService, key transport
 	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
 	return &http.Transport{
 		TLSClientConfig: config, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
-		MaxIdleConnsPerHost: 25, IdleConnTimeout: 90 * time.Second,
+		MaxResponseHeaderBytes: 1 << 20, MaxIdleConnsPerHost: 25, IdleConnTimeout: 90 * time.Second,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 30 * time.Second, PingTimeout: 15 * time.Second},
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			addr, err := webhook.Resolve(ctx, a.Caches, key.namespace, key.name, key.port)

@@ -8,9 +8,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	discoveryv2 "k8s.io/api/apidiscovery/v2"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -18,11 +21,10 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
 	"github.com/skiff-k8s/skiff/apiserver/webhook"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
@@ -30,37 +32,56 @@ const (
 	recheck      = 30 * time.Second
 	recheckSoon  = time.Second
 	checkTimeout = 5 * time.Second
+	// maxDiscovery and maxResources bound what one server adds to every discovery response.
+	maxDiscovery = 1 << 20
+	maxResources = 5000
 )
 
-// checkAll keeps the Available conditions true, one server after the other. Without
+// checkAll keeps the Available conditions true. Without
 // APIServices it sleeps until there is one.
 func (a *Aggregator) checkAll(ctx context.Context) {
 	for {
 		var next <-chan time.Time
-		table := *a.table.Load()
-		if len(table) > 0 {
-			wait := recheck
-			for gv, r := range table {
-				ok, err := a.check(ctx, gv, r)
-				if ctx.Err() != nil {
-					return
-				}
-				if err != nil {
-					a.Log.Warn("cannot write the status of an APIService", "apiservice", r.service.Name, "err", err)
-				}
-				if !ok || err != nil {
-					wait = recheckSoon
-				}
+		wake := a.wake
+		if table := *a.table.Load(); len(table) > 0 {
+			if a.checkEach(ctx, table) {
+				next = a.Clock.After(recheck)
+			} else {
+				// Writing a status wakes this loop, and an error may read differently each time.
+				next, wake = a.Clock.After(recheckSoon), nil
 			}
-			next = a.Clock.After(wait)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-a.wake:
+		case <-wake:
 		case <-next:
 		}
 	}
+}
+
+// checkEach checks the servers concurrently, so that one that hangs does not delay the others.
+// It reports whether all are available.
+func (a *Aggregator) checkEach(ctx context.Context, table map[schema.GroupVersion]*remote) bool {
+	var failed atomic.Bool
+	var g errgroup.Group
+	g.SetLimit(16)
+	for gv, r := range table {
+		g.Go(func() error {
+			err := panics.Call(a.Log, "aggregator", func() error {
+				ok, err := a.check(ctx, gv, r)
+				if !ok {
+					failed.Store(true)
+				}
+				return err
+			})
+			if err != nil && ctx.Err() == nil {
+				a.Log.Warn("cannot write the status of an APIService", "apiservice", r.service.Name, "err", err)
+			}
+			return err
+		})
+	}
+	return g.Wait() == nil && !failed.Load()
 }
 
 // check looks at one server, and writes what changed.
@@ -116,7 +137,7 @@ func (a *Aggregator) condition(ctx context.Context, gv schema.GroupVersion, r *r
 	}
 	list, err := r.resources(ctx, gv)
 	if err != nil {
-		c.Reason, c.Message = "FailedDiscoveryCheck", fmt.Sprintf("failing or missing response from https://%s:%d/apis/%s: %v", r.key.host(), r.key.port, gv, err)
+		c.Reason, c.Message = "FailedDiscoveryCheck", fmt.Sprintf("failing or missing response from https://%s:%d/apis/%s: %.1000v", r.key.host(), r.key.port, gv, err)
 		return c
 	}
 	r.discovery.Store(discoveryOf(gv, list))
@@ -142,16 +163,22 @@ func (r *remote) resources(ctx context.Context, gv schema.GroupVersion) (*metav1
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 10<<20))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxDiscovery+1))
 	if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		return nil, fmt.Errorf("bad status from https://%s:%d/apis/%s: %d", r.key.host(), r.key.port, gv, resp.StatusCode)
 	}
+	if len(body) > maxDiscovery {
+		return nil, fmt.Errorf("the discovery document is larger than %d bytes", maxDiscovery)
+	}
 	list := &metav1.APIResourceList{}
 	if err := json.Unmarshal(body, list); err != nil {
 		return nil, fmt.Errorf("decode resources: %w", err)
+	}
+	if len(list.APIResources) > maxResources {
+		return nil, fmt.Errorf("the discovery document has more than %d resources", maxResources)
 	}
 	return list, nil
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/skiff-k8s/skiff/apiserver/flowcontrol"
 )
 
 // Wrap sends requests for other servers' group versions there, and adds those to what next
@@ -20,7 +23,7 @@ import (
 func (a *Aggregator) Wrap(next http.Handler, fail func(http.ResponseWriter, *http.Request, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		table := *a.table.Load()
-		if len(table) == 0 || !strings.HasPrefix(req.URL.Path, "/apis") && !strings.HasPrefix(req.URL.Path, "/openapi/v3") {
+		if len(table) == 0 || !strings.HasPrefix(req.URL.Path+"/", "/apis/") && !strings.HasPrefix(req.URL.Path+"/", "/openapi/v3/") {
 			next.ServeHTTP(w, req)
 			return
 		}
@@ -29,7 +32,12 @@ func (a *Aggregator) Wrap(next http.Handler, fail func(http.ResponseWriter, *htt
 		switch {
 		case len(parts) >= 3 && parts[0] == "apis":
 			if r := table[schema.GroupVersion{Group: parts[1], Version: parts[2]}]; r != nil {
-				r.proxy(w, req, fail)
+				if unclean(parts) {
+					fail(w, req, apierrors.NewBadRequest(`the path must not contain empty, "." or ".." segments`))
+					return
+				}
+				flowcontrol.Started(req.Context()) // the extension server bears the cost of a watch
+				r.proxy(w, req, a.ForwardRedirects, fail)
 				return
 			}
 			next.ServeHTTP(w, req)
@@ -41,8 +49,17 @@ func (a *Aggregator) Wrap(next http.Handler, fail func(http.ResponseWriter, *htt
 	})
 }
 
+// unclean reports whether a server that cleans the path would route another request than the one
+// that was authorized.
+func unclean(parts []string) bool {
+	const authorized = 9 // apis/GROUP/VERSION/watch/namespaces/NAMESPACE/RESOURCE/NAME/SUBRESOURCE
+	return slices.Contains(parts, ".") || slices.Contains(parts, "..") || slices.Contains(parts[:min(len(parts), authorized)], "")
+}
+
+var errRedirect = errors.New("the backend attempted to redirect this request, which is not permitted")
+
 // proxy sends a request on as its user.
-func (r *remote) proxy(w http.ResponseWriter, req *http.Request, fail func(http.ResponseWriter, *http.Request, error)) {
+func (r *remote) proxy(w http.ResponseWriter, req *http.Request, forwardRedirects bool, fail func(http.ResponseWriter, *http.Request, error)) {
 	u, ok := request.UserFrom(req.Context())
 	if !ok {
 		fail(w, req, apierrors.NewInternalError(errors.New("missing user")))
@@ -58,17 +75,25 @@ func (r *remote) proxy(w http.ResponseWriter, req *http.Request, fail func(http.
 		// Watches send what there is at once.
 		FlushInterval: -1,
 		Rewrite: func(p *httputil.ProxyRequest) {
-			p.Out.URL = &url.URL{Scheme: "https", Host: host, Path: p.In.URL.Path, RawPath: p.In.URL.RawPath, RawQuery: p.In.URL.RawQuery}
+			// Path and query are sent as they were parsed for authorization.
+			p.Out.URL = &url.URL{Scheme: "https", Host: host, Path: p.In.URL.Path, RawQuery: p.In.URL.Query().Encode()}
 			p.Out.Host = host
 			speakFor(p.Out.Header, u)
 			p.Out.Header.Set("Audit-Id", w.Header().Get("Audit-Id")) // one request, one id
 			p.SetXForwarded()
 		},
 		ModifyResponse: func(resp *http.Response) error {
+			if !forwardRedirects && resp.StatusCode/100 == 3 && resp.Header.Get("Location") != "" {
+				return errRedirect
+			}
 			resp.Header.Del("Audit-Id") // the answer has it
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, req *http.Request, err error) {
+			if errors.Is(err, errRedirect) {
+				http.Error(w, err.Error(), http.StatusBadGateway)
+				return
+			}
 			fail(w, req, apierrors.NewServiceUnavailable("error trying to reach service: "+err.Error()))
 		},
 		// The client's going away is nothing to log.

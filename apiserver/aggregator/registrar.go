@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -18,11 +19,10 @@ import (
 	apiregistrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 	"k8s.io/utils/clock"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
 	"github.com/skiff-k8s/skiff/apiserver/seams"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Served is what this server has itself, and when that changes.
@@ -120,7 +120,7 @@ func (r *Registrar) keep(ctx context.Context) {
 	for complete := false; ; {
 		changed := r.Served.Changed() // asked for before All: no change is missed
 		var again <-chan time.Time
-		if err := r.pass(ctx); err != nil {
+		if err := panics.Call(r.Log, "aggregator", func() error { return r.pass(ctx) }); err != nil {
 			if ctx.Err() == nil {
 				r.Log.Warn("register the server's own groups", "err", err)
 			}
@@ -145,11 +145,11 @@ func (r *Registrar) pass(ctx context.Context) error {
 	have := maps.Clone(r.have)
 	r.mu.Unlock()
 	want := wanted(r.Served.All())
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(16) // the store commits them together
+	var g errgroup.Group // one failed write does not cancel the others
+	g.SetLimit(16)       // the store commits them together
 	for _, s := range plan(want, have, r.started) {
 		g.Go(func() error {
-			if err := s.do(gctx, r); err != nil {
+			if err := panics.Call(r.Log, "aggregator", func() error { return s.do(ctx, r) }); err != nil {
 				return fmt.Errorf("APIService %s: %w", s.name, err)
 			}
 			return nil
@@ -312,8 +312,8 @@ func (r *Registrar) Delete(o cacher.Object) {
 
 func (r *Registrar) change(f func()) {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	f()
-	r.mu.Unlock()
 	select {
 	case r.wake <- struct{}{}:
 	default:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
@@ -29,7 +30,7 @@ func (a *Allocator) Run(ctx context.Context) error {
 	tick := a.clock.NewTicker(repairInterval)
 	defer tick.Stop()
 	for {
-		if err := a.Repair(ctx); err != nil && ctx.Err() == nil {
+		if err := panics.Call(a.log, "allocate", func() error { return a.Repair(ctx) }); err != nil && ctx.Err() == nil {
 			a.log.Warn("repair cluster IPs and node ports", "err", err)
 		}
 		select {
@@ -75,7 +76,7 @@ func (a *Allocator) Repair(ctx context.Context) error {
 			}
 			name := addr.String()
 			held[name] = true
-			if err := a.repairAddress(ctx, objects, s, name, byName[name]); err != nil {
+			if err := panics.Call(a.log, "allocate", func() error { return a.repairAddress(ctx, objects, s, name, byName[name]) }); err != nil {
 				errs = append(errs, err)
 			}
 		}

@@ -97,6 +97,7 @@ func (a *Authenticator) AuthenticateRequest(req *http.Request) (*authenticator.R
 		if resp, ok := a.frontProxy.AuthenticateRequest(req); ok {
 			return resp, true, nil
 		}
+		a.frontProxy.dropHeaders(req.Header)
 	}
 	if a.certificates != nil {
 		resp, ok, err := a.certificates.AuthenticateRequest(req)

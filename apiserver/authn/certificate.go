@@ -99,6 +99,9 @@ func (c *certificates) lookUp(chain []*x509.Certificate) (verifiedCertificate, e
 		}
 	}
 	v.resp, v.nobody = certificateUser(leaf)
+	if len(leaf.Raw) > maxCachedCredential {
+		return v, nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.verified) >= maxVerified {

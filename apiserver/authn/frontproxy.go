@@ -29,6 +29,8 @@ type frontProxy struct {
 	names        []string
 	userHeaders  []string
 	headers      authenticator.Request
+	// dropHeaders removes the identity headers from a request that did not come from the proxy.
+	dropHeaders func(http.Header)
 }
 
 func newFrontProxy(f *FrontProxy, c clock.PassiveClock) (*frontProxy, error) {
@@ -42,6 +44,10 @@ func newFrontProxy(f *FrontProxy, c clock.PassiveClock) (*frontProxy, error) {
 	return &frontProxy{
 		certificates: newCertificates(func() *x509.CertPool { return f.CAs }, c),
 		names:        f.Names, userHeaders: f.UserHeaders, headers: headers,
+		dropHeaders: func(h http.Header) {
+			type names = headerrequest.StaticStringSlice
+			headerrequest.ClearAuthenticationHeaders(h, names(f.UserHeaders), names(f.UIDHeaders), names(f.GroupHeaders), names(f.ExtraPrefixes))
+		},
 	}, nil
 }
 

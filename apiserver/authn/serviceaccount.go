@@ -58,7 +58,9 @@ func (s *serviceAccountTokens) AuthenticateToken(ctx context.Context, token stri
 		} else if !ours {
 			return nil, false, nil
 		}
-		s.verified.put(hash, c)
+		if len(token) <= maxCachedCredential {
+			s.verified.put(hash, c)
+		}
 	}
 	tokenAudiences := authenticator.Audiences(c.Audience)
 	if len(tokenAudiences) == 0 {
@@ -235,6 +237,10 @@ type verifiedTokens struct {
 }
 
 const maxVerifiedTokens = 2048
+
+// maxCachedCredential is the size in bytes above which a token or certificate is verified on
+// every use. The client chooses the size.
+const maxCachedCredential = 4 << 10
 
 func newVerifiedTokens() *verifiedTokens {
 	return &verifiedTokens{recent: map[[sha256.Size]byte]*claims{}}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/skiff-k8s/skiff/apiserver/seams"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // UseMarker writes on Secrets with ServiceAccount tokens when they were used last, so that
@@ -61,7 +62,7 @@ func (m *UseMarker) Run(ctx context.Context) error {
 		m.waiting = map[tokenSecret]string{}
 		m.mu.Unlock()
 		for s, today := range marks {
-			if err := m.write(ctx, s, today); err != nil && ctx.Err() == nil {
+			if err := panics.Call(m.log, "token-uses", func() error { return m.write(ctx, s, today) }); err != nil && ctx.Err() == nil {
 				m.log.Warn("note the use of a token", "namespace", s.namespace, "secret", s.name, "err", err)
 			}
 		}

@@ -29,6 +29,7 @@ import (
 	"github.com/skiff-k8s/skiff/api"
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/store"
 )
 
@@ -58,7 +59,10 @@ type Config struct {
 	Policy Policy
 	// ClientCA and RequestHeaderCA are published for extension API servers, as PEM; either may be nil.
 	ClientCA, RequestHeaderCA func() []byte
-	Log                       *slog.Logger
+	// RequestHeaderNames are the common names that extension API servers accept as proxies;
+	// empty: front-proxy-client.
+	RequestHeaderNames []string
+	Log                *slog.Logger
 	// Clock defaults to the real one.
 	Clock clock.WithTicker
 }
@@ -160,9 +164,9 @@ func (b *Bootstrap) Run(ctx context.Context) error {
 			b.mu.Lock()
 			b.serving = true
 			b.mu.Unlock()
-			err = b.announce(ctx)
+			err = b.contain(ctx, b.announce)
 		case <-tick.C():
-			err = b.keep(ctx)
+			err = b.contain(ctx, b.keep)
 		}
 		if err != nil && ctx.Err() == nil {
 			b.Log.Warn("keep the cluster's standard objects", "err", err)
@@ -224,8 +228,13 @@ func (b *Bootstrap) Leave(ctx context.Context) {
 func (b *Bootstrap) first(ctx context.Context, ensure func(context.Context) error) error {
 	const tries = 5
 	for pass := 1; ; pass++ {
-		err := ensure(ctx)
+		err := b.contain(ctx, ensure)
 		if err == nil || ctx.Err() != nil {
+			return nil
+		}
+		if pass >= tries && (panics.Is(err) || apierrors.IsRequestEntityTooLargeError(err)) {
+			// A stored object is the cause, and it can only be fixed through a running server.
+			b.Log.Error("cannot reconcile all default objects; starting anyway", "err", err)
 			return nil
 		}
 		if pass >= tries && !passes(err) {
@@ -250,10 +259,10 @@ func passes(err error) bool {
 func (b *Bootstrap) keep(ctx context.Context) error {
 	return errors.Join(
 		b.ensureAll(ctx, namespaces, b.namespaces()),
-		b.ensureServiceCIDR(ctx),
-		b.ensureService(ctx),
-		b.publishAuthentication(ctx),
-		b.ensureFairness(ctx),
+		b.contain(ctx, b.ensureServiceCIDR),
+		b.contain(ctx, b.ensureService),
+		b.contain(ctx, b.publishAuthentication),
+		b.contain(ctx, b.ensureFairness),
 		b.announce(ctx),
 	)
 }
@@ -274,9 +283,9 @@ func (b *Bootstrap) Ensure(ctx context.Context) error {
 		byResource[gr] = append(byResource[gr], o)
 	}
 	for gr, objs := range byResource {
-		g.Go(func() error { return b.ensureAll(ctx, gr, objs) })
+		b.spawn(g, func() error { return b.ensureAll(ctx, gr, objs) })
 	}
-	g.Go(func() error {
+	b.spawn(g, func() error {
 		if err := b.ensureServiceCIDR(ctx); err != nil {
 			return err
 		}
@@ -285,10 +294,20 @@ func (b *Bootstrap) Ensure(ctx context.Context) error {
 		}
 		return b.announce(ctx)
 	})
-	g.Go(func() error { return b.publishAuthentication(ctx) })
-	g.Go(func() error { return b.trackTokens(ctx) })
-	g.Go(func() error { return b.ensureFairness(ctx) })
+	b.spawn(g, func() error { return b.publishAuthentication(ctx) })
+	b.spawn(g, func() error { return b.trackTokens(ctx) })
+	b.spawn(g, func() error { return b.ensureFairness(ctx) })
 	return g.Wait()
+}
+
+// contain runs a step and returns its panic as an error.
+func (b *Bootstrap) contain(ctx context.Context, step func(context.Context) error) error {
+	return panics.Call(b.Log, "bootstrap", func() error { return step(ctx) })
+}
+
+// spawn is like contain for a step that runs in g.
+func (b *Bootstrap) spawn(g *errgroup.Group, step func() error) {
+	g.Go(func() error { return panics.Call(b.Log, "bootstrap", step) })
 }
 
 // parallel bounds the writes in flight: the store commits them in batches.
@@ -317,7 +336,7 @@ func (b *Bootstrap) ensureAll(ctx context.Context, gr schema.GroupResource, want
 				continue
 			}
 		}
-		g.Go(func() error {
+		b.spawn(g, func() error {
 			err := error(nil)
 			if ok {
 				err = b.mend(ctx, r, w)

@@ -81,7 +81,7 @@ func (b *Bootstrap) ensureFairness(ctx context.Context) error {
 			if current != nil && kept(current, w) == nil {
 				continue
 			}
-			g.Go(func() error {
+			b.spawn(g, func() error {
 				if err := b.ensureKept(ctx, r, w, current != nil); err != nil {
 					return fmt.Errorf("%s %s: %w", gr, w.GetName(), err)
 				}
@@ -93,7 +93,7 @@ func (b *Bootstrap) ensureFairness(ctx context.Context) error {
 				continue
 			}
 			uid := o.GetUID()
-			g.Go(func() error {
+			b.spawn(g, func() error {
 				_, err := r.Delete(ctx, "", name, cacher.Preconditions{UID: &uid}, func(current cacher.Object) error {
 					if current.Meta().GetAnnotations()[flowcontrolv1.AutoUpdateAnnotationKey] != "true" {
 						return errNothing

@@ -227,8 +227,12 @@ func (b *Bootstrap) publishAuthentication(ctx context.Context) error {
 	// Without proxies to trust there is nothing to tell of their headers either.
 	if ca := b.requestHeaderCA(); ca != "" {
 		data["requestheader-client-ca-file"] = ca
+		names := b.RequestHeaderNames
+		if len(names) == 0 {
+			names = []string{"front-proxy-client"}
+		}
 		for key, values := range map[string][]string{
-			"requestheader-allowed-names":        {"front-proxy-client"},
+			"requestheader-allowed-names":        names,
 			"requestheader-username-headers":     {"X-Remote-User"},
 			"requestheader-uid-headers":          {"X-Remote-Uid"},
 			"requestheader-group-headers":        {"X-Remote-Group"},

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/skiff-k8s/skiff/api"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // codec translates between a resource's objects and their form in etcd, which is
@@ -102,7 +103,12 @@ func encodeJSON(v any) ([]byte, error) {
 
 // decode reads any version of the kind that the scheme knows, and returns an object of
 // the served version with defaults, TypeMeta and resourceVersion set.
-func (c *codec) decode(raw []byte, rev int64) (api.Object, error) {
+func (c *codec) decode(raw []byte, rev int64) (_ api.Object, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = panics.Record(nil, "cacher", p)
+		}
+	}()
 	obj, err := c.decodeStored(raw)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,9 @@ type entry struct {
 	res *resource
 	key string // namespace/name or name
 	rev int64
-	raw atomic.Pointer[[]byte] // the etcd form
+	// stored is the length of the etcd form, which a pinned entry drops.
+	stored int64
+	raw    atomic.Pointer[[]byte] // the etcd form
 	// base is the object of a Deleted event before it took the delete's revision.
 	base *entry
 
@@ -41,7 +43,7 @@ type entry struct {
 var _ Object = (*entry)(nil)
 
 func newEntry(r *resource, key string, rev int64, raw []byte) *entry {
-	e := &entry{res: r, key: key, rev: rev}
+	e := &entry{res: r, key: key, rev: rev, stored: int64(len(raw))}
 	e.raw.Store(&raw)
 	return e
 }
@@ -222,7 +224,7 @@ func (e *entry) size() int64 {
 	if raw := e.raw.Load(); raw != nil {
 		return int64(len(*raw)) + 256
 	}
-	return 2048
+	return max(2048, e.stored)
 }
 
 // release gives up the budgeted forms once the entry has left the cache.

@@ -6,6 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // matcher is a Selection made ready for many objects. What it can it decides by the key.
@@ -58,7 +60,7 @@ func onlyMetadata(s fields.Selector) bool {
 		if q.Field != "metadata.name" && q.Field != "metadata.namespace" {
 			return false
 		}
-		if v, ok := s.RequiresExactMatch(q.Field); !ok || v != q.Value {
+		if v, ok := s.RequiresExactMatch(q.Field); !ok || v != q.Value || q.Operator == "!=" {
 			return false
 		}
 	}
@@ -92,13 +94,18 @@ func (m *matcher) looks() bool { return m.labels != nil || m.fields != nil }
 func (m *matcher) selects() bool { return m.looks() || m.suffix != "" || m.never }
 
 // match tells whether an object is selected; the error says that it cannot be decoded.
-func (m *matcher) match(e *entry) (bool, error) {
+func (m *matcher) match(e *entry) (_ bool, err error) {
 	if !m.scope(e.key) {
 		return false, nil
 	}
 	if !m.looks() {
 		return true, nil
 	}
+	defer func() {
+		if p := recover(); p != nil {
+			err = internalError(panics.Record(m.r.caches.log, "cacher", p))
+		}
+	}()
 	f, err := e.decode()
 	if err != nil {
 		return false, storeReadError(err)

@@ -2,6 +2,8 @@ package cacher
 
 import (
 	"k8s.io/apimachinery/pkg/fields"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // watches are the watches of a resource, by what can wake them: with thousands of
@@ -125,6 +127,11 @@ func (s *watches) offer(c *change, seq int64) {
 
 // fieldSets are the selectable fields of the object after and before the change.
 func (c *change) fieldSets() (now, before fields.Set, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = panics.Record(nil, "cacher", p)
+		}
+	}()
 	of := func(e *entry) (fields.Set, error) {
 		if e == nil {
 			return nil, nil

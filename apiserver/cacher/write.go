@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -28,6 +29,10 @@ func (r *resource) Create(ctx context.Context, obj runtime.Object, ttl time.Dura
 	if err != nil {
 		return nil, internalError(err)
 	}
+	decoded, err := r.readBack(raw)
+	if err != nil {
+		return nil, err
+	}
 	rev, err := r.caches.cfg.Store.Create(ctx, r.prefix+key, raw, ttl)
 	var exists *store.ExistsError
 	switch {
@@ -36,7 +41,27 @@ func (r *resource) Create(ctx context.Context, obj runtime.Object, ttl time.Dura
 	case err != nil:
 		return nil, statusOf(err)
 	}
-	return r.published(key, rev, raw).checked()
+	return r.published(key, rev, raw).with(decoded), nil
+}
+
+// readBack decodes an object before it is stored. One that cannot be decoded would fail every
+// list of its resource, and could not be deleted.
+func (r *resource) readBack(raw []byte) (api.Object, error) {
+	obj, err := r.codec.decode(raw, 0)
+	if err != nil {
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("the object was not stored because it could not be read back: %v", err))
+	}
+	return obj, nil
+}
+
+// with gives the entry the result of readBack, which saves decoding it again.
+func (e *entry) with(obj api.Object) *entry {
+	if e.obj.Load() == nil {
+		obj.SetResourceVersion(strconv.FormatInt(e.rev, 10))
+		e.res.caches.mutations.observe(e, obj)
+		e.adopt(obj, e.stored)
+	}
+	return e
 }
 
 // checked is the entry once it is known to decode.
@@ -168,6 +193,10 @@ func (r *resource) Update(ctx context.Context, namespace, name string, createIfM
 			}
 			return t.cur, nil
 		}
+		decoded, err := r.readBack(raw)
+		if err != nil {
+			return nil, err
+		}
 		var rev int64
 		if t.cur == nil {
 			rev, err = r.caches.cfg.Store.Create(ctx, r.prefix+t.key, raw, ttl)
@@ -175,7 +204,7 @@ func (r *resource) Update(ctx context.Context, namespace, name string, createIfM
 			rev, err = r.caches.cfg.Store.Update(ctx, r.prefix+t.key, raw, t.cur.rev, ttl)
 		}
 		if err == nil {
-			return r.published(t.key, rev, raw).checked()
+			return r.published(t.key, rev, raw).with(decoded), nil
 		}
 		if !t.conflict(err) {
 			return nil, statusOf(err)

@@ -31,6 +31,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Config configures a Controller.
@@ -109,6 +110,10 @@ func New(c Config) (*Controller, error) {
 	return k, nil
 }
 
+// maxQueues bounds the queues that a priority level uses. The API allows ten million, and every
+// request visits each.
+const maxQueues = 4096
+
 // adjustEvery is how often seats move between levels.
 const adjustEvery = 10 * time.Second
 
@@ -118,14 +123,16 @@ func (k *Controller) Run(ctx context.Context) error {
 	for _, f := range k.follow {
 		g.Go(func() error { return f.Run(ctx) })
 	}
-	g.Go(func() error { k.keepStatus(ctx); return nil })
+	g.Go(func() error {
+		return panics.Restart(ctx, k.Log, "flowcontrol", func(ctx context.Context) error { k.keepStatus(ctx); return nil })
+	})
 	g.Go(func() error {
 		for {
 			select {
 			case <-ctx.Done():
 				return nil
 			case <-k.Clock.After(adjustEvery):
-				k.adjust()
+				_ = panics.Call(k.Log, "flowcontrol", func() error { k.adjust(); return nil }) // retried at the next tick
 			}
 		}
 	})
@@ -201,7 +208,7 @@ func (k *Controller) change(f func()) {
 		q := queuing{}
 		if spec.Limited != nil && spec.Limited.LimitResponse.Type == flowcontrolv1.LimitResponseTypeQueue && spec.Limited.LimitResponse.Queuing != nil {
 			c := spec.Limited.LimitResponse.Queuing
-			q = queuing{queues: int(c.Queues), hand: int(c.HandSize), length: int(c.QueueLengthLimit)}
+			q = queuing{queues: min(int(c.Queues), maxQueues), hand: max(int(c.HandSize), 1), length: int(c.QueueLengthLimit)}
 		}
 		t.levels[name].configure(spec.Type == flowcontrolv1.PriorityLevelEnablementExempt, q)
 	}
@@ -219,6 +226,9 @@ func (k *Controller) change(f func()) {
 		}
 	}
 	order(t.schemas)
+	for _, l := range t.levels {
+		l.dropCounts(func(name string) bool { return schemas[name] == nil })
+	}
 	k.table.Store(t)
 	select {
 	case k.wake <- struct{}{}:

@@ -127,29 +127,35 @@ func (l *level) note(now time.Time) { l.demand.set(now, float64(l.inUse+l.waitin
 // enter lets a request of a flow begin, at once or when its turn comes, and returns its
 // ticket; or the reason why not. hash tells flows apart.
 func (l *level) enter(ctx context.Context, s *schema, hash uint64, seats int, waitLimit time.Duration) (*ticket, string) {
+	t, reason := l.place(s, hash, seats)
+	if t == nil || t.go_ == nil {
+		return t, reason
+	}
+	return l.wait(ctx, t, waitLimit)
+}
+
+// place starts, queues or rejects a request.
+func (l *level) place(s *schema, hash uint64, seats int) (*ticket, string) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	now := l.clock.Now()
 	t := &ticket{schema: s, seats: seats, came: now}
 	switch {
 	case l.exempt:
 		l.begin(t, now)
-		l.mu.Unlock()
 		return t, ""
 	case l.queuing.queues == 0:
 		if !l.fits(seats) {
 			l.refuse(s, concurrencyLimit, now)
-			l.mu.Unlock()
 			return nil, concurrencyLimit
 		}
 		l.begin(t, now)
-		l.mu.Unlock()
 		return t, ""
 	}
 	l.advance(now)
 	q := l.pick(hash)
 	if len(q.waiting) >= l.queuing.length {
 		l.refuse(s, queueFull, now)
-		l.mu.Unlock()
 		return nil, queueFull
 	}
 	t.queue = q
@@ -159,7 +165,6 @@ func (l *level) enter(ctx context.Context, s *schema, hash uint64, seats int, wa
 	if l.waiting == 0 && l.fits(seats) {
 		q.start += float64(seats) * guess
 		l.begin(t, now)
-		l.mu.Unlock()
 		return t, ""
 	}
 	t.go_ = make(chan struct{})
@@ -169,8 +174,7 @@ func (l *level) enter(ctx context.Context, s *schema, hash uint64, seats int, wa
 	l.waitingSeats += seats
 	l.note(now)
 	l.dispatch(now)
-	l.mu.Unlock()
-	return l.wait(ctx, t, waitLimit)
+	return t, ""
 }
 
 func (l *level) wait(ctx context.Context, t *ticket, limit time.Duration) (*ticket, string) {

@@ -39,6 +39,14 @@ func (c *counts) dispatched(schema string, waited time.Duration) {
 
 func (c *counts) rejected(schema, reason string) { c.refused[refusal{schema, reason}]++ }
 
+// dropCounts removes the series of deleted FlowSchemas.
+func (l *level) dropCounts(deleted func(name string) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.counts.byFlow, func(name string, _ *flowCount) bool { return deleted(name) })
+	maps.DeleteFunc(l.counts.refused, func(r refusal, _ int64) bool { return deleted(r.schema) })
+}
+
 // state is a level's numbers at one moment.
 type state struct {
 	limit, inUse, executing, waiting int

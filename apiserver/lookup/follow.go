@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Index is told about every object of a resource, by one goroutine, in revision order.
@@ -49,7 +51,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	delay := backoff
 	for {
 		started := time.Now()
-		err := f.follow(ctx)
+		err := panics.Call(f.log, indexComponent, func() error { return f.follow(ctx) })
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -80,7 +82,7 @@ func (f *Follower) follow(ctx context.Context) error {
 		case e.Err != nil:
 			return fmt.Errorf("watch: %w", e.Err)
 		case initial && e.Type == watch.Bookmark && e.InitialEventsEnd:
-			f.index.Replace(all)
+			f.replace(all)
 			all, initial = nil, false
 			f.once.Do(func() { close(f.synced) })
 		case e.Type == watch.Bookmark:
@@ -96,6 +98,21 @@ func (f *Follower) follow(ctx context.Context) error {
 		}
 	}
 	return errors.New("watch: closed")
+}
+
+const indexComponent = "apiserver-index"
+
+// replace rebuilds the index. Objects that make it panic are left out, so that it stays current
+// for all others.
+func (f *Follower) replace(all []cacher.Object) {
+	if panics.Call(f.log, indexComponent, func() error { f.index.Replace(all); return nil }) == nil {
+		return
+	}
+	f.index.Replace(nil)
+	f.index.Replace(slices.DeleteFunc(all, func(o cacher.Object) bool {
+		log := f.log.With("namespace", o.Meta().GetNamespace(), "name", o.Meta().GetName())
+		return panics.Call(log, indexComponent, func() error { f.index.Set(o); return nil }) != nil
+	}))
 }
 
 // Await returns an object as soon as it exists, or NotFound after the time given.

@@ -2,6 +2,7 @@ package lookup_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
@@ -102,5 +104,39 @@ func TestReads(t *testing.T) {
 	}
 	if _, err := lookup.Cached[*corev1.Pod](ctx, caches, schema.GroupResource{Resource: "nothings"}, "", "a"); !apierrors.IsInternalError(err) {
 		t.Fatalf("unknown resource: %v", err)
+	}
+}
+
+// fragile is an index that panics on the object named bad.
+type fragile struct{ names }
+
+func (f *fragile) Set(o cacher.Object) {
+	f.names.Set(o)
+	if o.Meta().GetName() == "bad" {
+		panic("bad object")
+	}
+}
+
+func (f *fragile) Replace(objs []cacher.Object) {
+	f.names.Replace(nil)
+	for _, o := range objs {
+		f.Set(o)
+	}
+}
+
+func TestFollowerSkipsObjectsThatPanic(t *testing.T) {
+	caches := lookuptest.New(t, configMap("a"))
+	index := &fragile{}
+	f := lookup.NewFollower(caches.Of(&corev1.ConfigMap{}), index, slog.New(slog.DiscardHandler))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	done := make(chan error, 1)
+	go func() { done <- f.Run(ctx) }()
+	<-f.Synced()
+	caches.Create(configMap("bad"))
+	caches.Create(configMap("c"))
+	err := wait.PollUntilContextCancel(ctx, time.Millisecond, true, func(context.Context) (bool, error) { return index.is("a", "c"), nil })
+	cancel()
+	if err := errors.Join(err, <-done); err != nil {
+		t.Fatalf("index %v: %v", index.set, err)
 	}
 }

@@ -14,17 +14,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	sjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
+
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 // Codecs decode and encode the types of one scheme. No conversion, no defaulting.
 type Codecs struct {
+	scheme        *runtime.Scheme
 	loose, strict [2]*kjson.Serializer // by JSON, YAML
 	proto         *protobuf.Serializer
 }
 
 // NewCodecs builds the codecs of a scheme.
 func NewCodecs(scheme *runtime.Scheme) *Codecs {
-	c := &Codecs{proto: protobuf.NewSerializer(scheme, scheme)}
+	c := &Codecs{scheme: scheme, proto: protobuf.NewSerializer(scheme, scheme)}
 	for _, m := range []Media{JSON, YAML} {
 		o := kjson.SerializerOptions{Yaml: m == YAML}
 		c.loose[m] = kjson.NewSerializerWithOptions(kjson.DefaultMetaFactory, scheme, scheme, o)
@@ -59,6 +62,9 @@ func Input(contentType string, allow Allow) (Media, error) {
 // data names, if it names one. With strict, unknown and duplicate fields make a
 // strict decoding error, returned together with the object.
 func (c *Codecs) Decode(m Media, strict bool, data []byte, kind *schema.GroupVersionKind, into runtime.Object) (runtime.Object, *schema.GroupVersionKind, error) {
+	if err := c.checkLimits(m, data, kind, into); err != nil {
+		return nil, nil, err
+	}
 	switch {
 	case m == Protobuf:
 		return c.proto.Decode(data, kind, into)
@@ -72,15 +78,18 @@ func (c *Codecs) Decode(m Media, strict bool, data []byte, kind *schema.GroupVer
 func DecodeUnstructured(m Media, strict bool, data []byte, kind schema.GroupVersionKind) (*unstructured.Unstructured, *schema.GroupVersionKind, error) {
 	var problems []error
 	if m == YAML {
-		var err error
+		converted, err := decodelimit.YAML(data)
+		if err != nil {
+			return nil, nil, err
+		}
 		if strict {
 			if _, serr := yaml.YAMLToJSONStrict(data); serr != nil {
 				problems = append(problems, serr)
 			}
 		}
-		if data, err = yaml.YAMLToJSON(data); err != nil {
-			return nil, nil, err
-		}
+		data = converted
+	} else if err := decodelimit.JSON(data, nil); err != nil {
+		return nil, &kind, err
 	}
 	u := &unstructured.Unstructured{}
 	if strict && m == JSON {
@@ -128,6 +137,7 @@ func (c *Codecs) Encode(obj runtime.Object, o Output) ([]byte, error) {
 // FinishJSON turns compact JSON without newline into what the client asked for.
 func FinishJSON(data []byte, o Output) ([]byte, error) {
 	switch {
+	case (o.Media == YAML || o.Pretty) && !decodelimit.Indentable(data): // compact JSON is valid YAML too
 	case o.Media == YAML:
 		return yaml.JSONToYAML(data)
 	case o.Pretty:

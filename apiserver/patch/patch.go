@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 
 	jsonpatch "gopkg.in/evanphx/json-patch.v4"
@@ -21,22 +22,23 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	sjson "sigs.k8s.io/json"
-	"sigs.k8s.io/yaml"
-)
 
-// maxOperations bounds a JSON patch.
-const maxOperations = 10000
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
+)
 
 // Check refuses a body that is not even JSON (YAML for apply).
 func Check(t types.PatchType, body []byte) error {
 	if t == types.ApplyYAMLPatchType {
-		if _, err := yaml.YAMLToJSON(body); err != nil {
+		if _, err := decodelimit.YAML(body); err != nil {
 			return apierrors.NewBadRequest(fmt.Sprintf("error encoding patch: %v", err))
 		}
 		return nil
 	}
 	if !json.Valid(body) {
 		return apierrors.NewBadRequest("invalid JSON patch")
+	}
+	if err := decodelimit.JSON(body, nil); err != nil {
+		return apierrors.NewBadRequest(err.Error())
 	}
 	return nil
 }
@@ -62,11 +64,13 @@ func JSON(t types.PatchType, original, body []byte, strict bool) (patched []byte
 	if err != nil {
 		return nil, nil, apierrors.NewBadRequest(err.Error())
 	}
-	if len(p) > maxOperations {
-		return nil, nil, apierrors.NewRequestEntityTooLargeError(
-			fmt.Sprintf("The allowed maximum operations in a JSON patch is %d, got %d", maxOperations, len(p)))
+	if err := CheckOperations(p); err != nil {
+		return nil, nil, err
 	}
 	patched, err = p.Apply(original)
+	if _, ok := errors.AsType[*jsonpatch.AccumulatedCopySizeError](err); ok {
+		return nil, nil, Invalid("copy", err)
+	}
 	if err != nil {
 		return nil, nil, unprocessable(err)
 	}
@@ -97,6 +101,9 @@ func merge(original, body []byte, strict bool) (patched []byte, problems []error
 // the result into an empty object of the same type. It returns unknown and duplicate
 // fields as problems when strict, and the patch as decoded for error messages.
 func Strategic(original, into runtime.Object, body []byte, strict bool) (problems []error, patch map[string]any, err error) {
+	if err := decodelimit.JSON(body, reflect.TypeOf(into)); err != nil {
+		return nil, nil, apierrors.NewBadRequest(err.Error())
+	}
 	before, err := runtime.DefaultUnstructuredConverter.ToUnstructured(original)
 	if err != nil {
 		return nil, nil, fmt.Errorf("converting %T: %w", original, err)

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/skiff-k8s/skiff/apiserver/negotiate"
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 // input reads the body and its media type.
@@ -227,6 +228,9 @@ func decodeDelete(media negotiate.Media, data []byte, into *metav1.DeleteOptions
 
 func wellFormed(media negotiate.Media, data []byte) error {
 	if media != negotiate.JSON {
+		if _, err := decodelimit.YAML(data); err != nil {
+			return apierrors.NewBadRequest(err.Error())
+		}
 		return nil
 	}
 	if err := json.Unmarshal(data, &struct{}{}); err != nil {

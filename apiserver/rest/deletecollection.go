@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // deleteWorkers is how many deletes of a collection are on their way to the store at a
@@ -44,14 +46,17 @@ func (c *call) deleteCollection(v *view) error {
 	err = each(c.ctx, list.Items, func(ctx context.Context, o cacher.Object) error {
 		w := c.newWrite(v, opts, opts.DryRun)
 		w.namespace, w.name = o.Meta().GetNamespace(), o.Meta().GetName()
-		_, err := w.delete(ctx, opts)
+		err := panics.Call(c.g.Logger, "apiserver", func() error {
+			_, err := w.delete(ctx, opts)
+			return err
+		})
 		if apierrors.IsNotFound(err) {
 			return nil
 		}
 		return err
 	})
 	if err != nil {
-		return err
+		return cmp.Or(expired(c.ctx), err)
 	}
 	return c.writeList(list)
 }

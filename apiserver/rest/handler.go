@@ -132,6 +132,16 @@ func (c *call) checkPath() error {
 		return noSuchPath()
 	}
 	onItem := len(info.Parts) > 1
+	// /namespaces/a/namespaces/b is authorized by the roles of namespace a, so it must not reach b.
+	if isNamespace && info.Namespace != "" && (!onItem || info.Parts[1] != info.Namespace) {
+		return noSuchPath()
+	}
+	if onItem && info.Parts[1] == "" || len(info.Parts) > 3 && !c.r.connects(info.Subresource) {
+		return noSuchPath()
+	}
+	if info.Verb == "watch" && c.req.Method != http.MethodGet && c.req.Method != http.MethodHead {
+		return methodNotAllowed()
+	}
 	if c.r.Namespaced && info.Namespace == "" {
 		switch {
 		case onItem, c.r.StoragePath == "" && c.g.Computed[c.r.gr] == nil:

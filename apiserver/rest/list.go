@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -142,7 +143,7 @@ func listMeta(l *cacher.List) metav1.ListMeta {
 // writeList assembles a list from the items' cached encodings.
 func (c *call) writeList(l *cacher.List) error {
 	if c.out.As != nil {
-		objs, err := c.r.seenAll(l.Items)
+		objs, err := c.r.seenAll(c.ctx, l.Items)
 		if err != nil {
 			return err
 		}
@@ -154,6 +155,9 @@ func (c *call) writeList(l *cacher.List) error {
 	}
 	items := make([][]byte, 0, len(l.Items))
 	for _, o := range l.Items {
+		if err := expired(c.ctx); err != nil {
+			return err
+		}
 		b, err := c.item(o)
 		if err != nil {
 			return apierrors.NewInternalError(fmt.Errorf("encoding %s %s/%s: %w", c.r.gr, o.Meta().GetNamespace(), o.Meta().GetName(), err))
@@ -252,9 +256,12 @@ func (c *call) bare(b []byte) []byte {
 	return b[1:]
 }
 
-func (r *resource) seenAll(items []cacher.Object) ([]runtime.Object, error) {
+func (r *resource) seenAll(ctx context.Context, items []cacher.Object) ([]runtime.Object, error) {
 	objs := make([]runtime.Object, len(items))
 	for i, o := range items {
+		if err := expired(ctx); err != nil {
+			return nil, err
+		}
 		obj, err := r.seen(o)
 		if err != nil {
 			return nil, err
@@ -262,4 +269,12 @@ func (r *resource) seenAll(items []cacher.Object) ([]runtime.Object, error) {
 		objs[i] = obj
 	}
 	return objs, nil
+}
+
+// expired stops work on the items of a list, each of which may call a conversion webhook.
+func expired(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0)
+	}
+	return nil
 }

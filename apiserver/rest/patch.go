@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"reflect"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metainternal "k8s.io/apimachinery/pkg/apis/meta/internalversion/scheme"
@@ -20,6 +21,7 @@ import (
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/negotiate"
 	"github.com/skiff-k8s/skiff/apiserver/patch"
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 // patch handles PATCH of all four kinds.
@@ -60,9 +62,24 @@ func (c *call) patch(v *view) error {
 	return c.answer(code, res)
 }
 
+// checkPatch rejects a malformed patch, and an apply configuration that exceeds the decoding limits.
+func (c *call) checkPatch(kind types.PatchType, body []byte) error {
+	if kind != types.ApplyYAMLPatchType || c.r.custom {
+		return patch.Check(kind, body)
+	}
+	converted, err := decodelimit.YAML(body)
+	if err == nil {
+		err = decodelimit.JSON(converted, reflect.TypeOf(c.r.New()))
+	}
+	if err != nil {
+		return apierrors.NewBadRequest(fmt.Sprintf("error encoding patch: %v", err))
+	}
+	return nil
+}
+
 // auditPatch checks a patch and records it, as JSON.
 func (c *call) auditPatch(kind types.PatchType, body []byte) error {
-	if err := patch.Check(kind, body); err != nil {
+	if err := c.checkPatch(kind, body); err != nil {
 		return err
 	}
 	if !audit.WantsPatch(c.ctx) {

@@ -253,6 +253,12 @@ func (g *Registry) Changed() <-chan struct{} { return g.table.Load().changed }
 // Serves tells whether any resource of a group version is served.
 func (g *Registry) Serves(gv schema.GroupVersion) bool { return g.table.Load().versions[gv] }
 
+// ServesResource reports whether a resource is served with the subresource, which may be empty.
+func (g *Registry) ServesResource(gvr schema.GroupVersionResource, subresource string) bool {
+	r := g.table.Load().resources[gvr]
+	return r != nil && (r.views[subresource] != nil || r.endpoints[subresource] != nil || subresource == "scale" && r.Scale != nil)
+}
+
 // Store implements seams.Stores.
 func (g *Registry) Store(gr schema.GroupResource) (seams.Store, bool) {
 	rs := g.table.Load().groups[gr]

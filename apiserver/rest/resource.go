@@ -221,3 +221,9 @@ func specMapChanged(a, b map[string]any) bool {
 	}
 	return false
 }
+
+// connects reports whether a subresource is a connection, which receives the rest of the path.
+func (r *resource) connects(subresource string) bool {
+	e := r.endpoints[subresource]
+	return e != nil && e.Connect != nil
+}

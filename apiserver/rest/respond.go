@@ -255,6 +255,9 @@ func StatusOf(err error) *metav1.Status {
 // WriteError answers with an error.
 func (g *Registry) WriteError(w http.ResponseWriter, req *http.Request, err error) {
 	s := StatusOf(err)
+	if s.Code < 200 || s.Code > 999 { // a webhook chooses the code of its denial
+		s.Code = http.StatusInternalServerError
+	}
 	audit.Response(req.Context(), s)
 	if s.Code == http.StatusInternalServerError && req.Context().Err() == nil {
 		g.Logger.Error("request failed", "method", req.Method, "path", req.URL.Path, "err", err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -146,14 +147,11 @@ func dedupOwners(ctx context.Context, obj runtime.Object, afterAdmission bool) {
 	}
 	var kept []metav1.OwnerReference
 	var dup []string
+	seen := make(map[string]bool, len(refs))
 	for _, ref := range refs {
-		again := false
-		for _, k := range kept {
-			if k.UID == ref.UID && equality.Semantic.DeepEqual(k, ref) {
-				again = true
-				break
-			}
-		}
+		encoded, err := ref.Marshal()
+		again := err == nil && seen[string(encoded)]
+		seen[string(encoded)] = true
 		if again {
 			dup = append(dup, string(ref.UID))
 		} else {
@@ -200,6 +198,9 @@ func (c *call) body() ([]byte, error) {
 	}
 	data, err := io.ReadAll(io.LimitReader(c.req.Body, c.g.MaxBody+1))
 	if err != nil {
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil, apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0)
+		}
 		var tooLarge *http.MaxBytesError
 		if errors.As(err, &tooLarge) {
 			return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("limit is %d", c.g.MaxBody))

@@ -9,6 +9,7 @@ package reviews
 import (
 	"context"
 	"errors"
+	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -35,7 +36,12 @@ type Config struct {
 	Rules      authorizer.RuleResolver
 	// Issuer signs ServiceAccount tokens; nil: the token subresource is not served.
 	Issuer *authn.Issuer
-	Caches lookup.Caches
+	// MaxTokenExpiration shortens tokens that are requested for longer; 0: no limit.
+	MaxTokenExpiration time.Duration
+	// NoTokenExtension makes the tokens that admission mounts into pods expire when they say,
+	// instead of staying valid for a year.
+	NoTokenExtension bool
+	Caches           lookup.Caches
 	// Clock defaults to the real one.
 	Clock clock.PassiveClock
 }
@@ -103,6 +109,9 @@ func Endpoints(c Config) ([]seams.Endpoint, error) {
 	return validated(all), nil
 }
 
+// maxCauses bounds the errors in one response: joining their messages takes quadratic time.
+const maxCauses = 500
+
 // validated puts the resources' own validation before each review.
 func validated(all []seams.Endpoint) []seams.Endpoint {
 	declared := map[schema.GroupResource]*api.Resource{}
@@ -121,6 +130,7 @@ func validated(all []seams.Endpoint) []seams.Endpoint {
 				if e.Kind.Kind == "TokenReview" {
 					return nil, apierrors.NewBadRequest(errs[0].Detail)
 				}
+				errs = errs[:min(len(errs), maxCauses)]
 				for _, e := range errs {
 					e.BadValue = api.Internal(e.BadValue)
 				}

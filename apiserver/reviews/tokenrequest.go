@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/apiserver/pkg/audit"
 	"k8s.io/apiserver/pkg/authentication/serviceaccount"
+	"k8s.io/apiserver/pkg/warning"
 
 	"github.com/skiff-k8s/skiff/api/authentication"
 	"github.com/skiff-k8s/skiff/apiserver/authn"
@@ -73,9 +74,13 @@ func (r *reviewer) requestToken(ctx context.Context, req *seams.CreateRequest) (
 	if err != nil {
 		return nil, err
 	}
+	if limit := int64(r.MaxTokenExpiration / time.Second); limit > 0 && *tr.Spec.ExpirationSeconds > limit {
+		warning.AddWarning(ctx, "", fmt.Sprintf("requested expiration of %d seconds shortened to %d seconds", *tr.Spec.ExpirationSeconds, limit))
+		tr.Spec.ExpirationSeconds = &limit
+	}
 	expiration := time.Duration(*tr.Spec.ExpirationSeconds) * time.Second
 	lifetime, warnAfter := expiration, time.Duration(0)
-	if bound.Pod != nil && *tr.Spec.ExpirationSeconds == podTokenSeconds && sets.New(r.Issuer.Audiences()...).HasAll(tr.Spec.Audiences...) {
+	if !r.NoTokenExtension && bound.Pod != nil && *tr.Spec.ExpirationSeconds == podTokenSeconds && sets.New(r.Issuer.Audiences()...).HasAll(tr.Spec.Audiences...) {
 		lifetime, warnAfter = extended, expiration
 	}
 	token, jti, err := r.Issuer.Sign(sa, bound, tr.Spec.Audiences, lifetime, warnAfter)

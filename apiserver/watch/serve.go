@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"golang.org/x/net/websocket"
 )
@@ -76,7 +77,12 @@ func serveWebSocket(w http.ResponseWriter, req *http.Request, f Framing, src Sou
 			_, _ = io.Copy(io.Discard, ws)
 			src.Stop()
 		}()
-		defer func() { ws.Close(); <-done }()
+		defer func() {
+			// Close sends a frame, and leaves the connection open if that fails.
+			_ = ws.SetDeadline(time.Now().Add(time.Second))
+			ws.Close()
+			<-done
+		}()
 		for {
 			ev, err := src.Next()
 			if err != nil {
@@ -91,7 +97,14 @@ func serveWebSocket(w http.ResponseWriter, req *http.Request, f Framing, src Sou
 	return nil
 }
 
+// sendTimeout is how long a WebSocket client may take to accept one message.
+const sendTimeout = time.Minute
+
 func send(ws *websocket.Conn, f Framing, ev Event) error {
+	if err := ws.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
+		return err
+	}
+	defer func() { _ = ws.SetWriteDeadline(time.Time{}) }() // pongs are written at any time
 	b := f.Append(nil, ev.Type, ev.Object)
 	if f.Text() {
 		return websocket.Message.Send(ws, string(b))

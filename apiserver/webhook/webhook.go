@@ -17,6 +17,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -26,6 +27,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 const (
@@ -126,6 +128,9 @@ func (c *Caller) Post(ctx context.Context, t *Target, in, out any) error {
 	if len(answer) > maxAnswer {
 		return fmt.Errorf("answer is longer than %d bytes", maxAnswer)
 	}
+	if err := decodelimit.JSON(answer, reflect.TypeOf(out)); err != nil {
+		return fmt.Errorf("decode response: %w", err)
+	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		return refused(resp.StatusCode, answer)
 	}
@@ -161,7 +166,7 @@ func (c *Caller) client(t *Target, host string) (*http.Client, error) {
 	}
 	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
 	transport := &http.Transport{TLSClientConfig: config, DialContext: dialer.DialContext, ForceAttemptHTTP2: true,
-		TLSHandshakeTimeout: 10 * time.Second, MaxIdleConnsPerHost: 25, IdleConnTimeout: 90 * time.Second,
+		TLSHandshakeTimeout: 10 * time.Second, MaxResponseHeaderBytes: 1 << 20, MaxIdleConnsPerHost: 25, IdleConnTimeout: 90 * time.Second,
 		// A connection to a Pod that vanished must not be found dead by every request in turn.
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 30 * time.Second, PingTimeout: 15 * time.Second}}
 	if s := t.Service; s != nil {

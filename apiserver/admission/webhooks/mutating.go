@@ -1,6 +1,7 @@
 package webhooks
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 
 	"github.com/skiff-k8s/skiff/apiserver/admission/match"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	apipatch "github.com/skiff-k8s/skiff/apiserver/patch"
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 // Mutating asks the webhooks of MutatingWebhookConfigurations, one after the other.
@@ -102,6 +105,9 @@ func (h *hook) patch(ctx context.Context, w *match.Write, hit match.Hit, obj run
 	if err != nil {
 		return false, &callError{h.name, fmt.Errorf("received undecodable patch in webhook response: %w", err)}
 	}
+	if err := cmp.Or(decodelimit.JSON(response.Patch, nil), apipatch.CheckOperations(patch)); err != nil {
+		return false, &callError{h.name, err}
+	}
 	if len(patch) == 0 {
 		return false, nil
 	}
@@ -132,6 +138,9 @@ func (h *hook) patch(ctx context.Context, w *match.Write, hit match.Hit, obj run
 
 // decode reads an object of the type of another.
 func decode(raw []byte, like runtime.Object) (runtime.Object, error) {
+	if err := decodelimit.JSON(raw, reflect.TypeOf(like)); err != nil {
+		return nil, fmt.Errorf("decode patched object: %w", err)
+	}
 	if _, ok := like.(*unstructured.Unstructured); ok {
 		u := &unstructured.Unstructured{}
 		if err := json.Unmarshal(raw, u); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/apiserver/admission/match"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Validating asks the webhooks of ValidatingWebhookConfigurations, all at once.
@@ -27,6 +28,9 @@ func NewValidating(c Config) (*Validating, error) {
 	v.memo.Build = newReader().validating
 	return v, nil
 }
+
+// maxConcurrent bounds the calls of one request, each of which holds a copy of the object.
+const maxConcurrent = 64
 
 type question struct {
 	hook *hook
@@ -62,9 +66,17 @@ func (v *Validating) Validate(ctx context.Context, w *match.Write) error {
 		}
 	}
 	errs := make([]error, len(ask))
+	slots := make(chan struct{}, maxConcurrent)
 	var wg sync.WaitGroup
 	for i, q := range ask {
+		slots <- struct{}{}
 		wg.Go(func() {
+			defer func() {
+				<-slots
+				if p := recover(); p != nil {
+					errs[i] = apierrors.NewInternalError(panics.Record(v.Log, "admission", p))
+				}
+			}()
 			_, err := q.hook.review(ctx, v.Caller, w, q.hit, q.view)
 			if err == nil {
 				return

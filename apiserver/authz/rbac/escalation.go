@@ -142,6 +142,9 @@ func (e *Escalation) may(ctx context.Context, a *seams.Attributes, verb, resourc
 
 // covers is an error that lists what the user lacks of rules.
 func (e *Escalation) covers(u user.Info, namespace string, rules []rbacv1.PolicyRule) error {
+	if comparisonSize(rules) > maxComparison {
+		return errors.New("the role has too many combinations of API groups, resources, names and verbs to compare with the user's permissions; split it, or use the escalate or bind permission")
+	}
 	owned, resolveErr := e.rules.PolicyRules(u, namespace)
 	ok, missing := validation.Covers(owned, rules)
 	if ok {
@@ -158,6 +161,25 @@ func (e *Escalation) covers(u user.Info, namespace string, rules []rbacv1.Policy
 		msg += fmt.Sprintf("; resolution errors: %v", resolveErr)
 	}
 	return errors.New(msg)
+}
+
+// maxComparison bounds, in bytes, the single permissions that a role is expanded to.
+const maxComparison = 16 << 20
+
+// comparisonSize estimates the size of that expansion, which is the product of each rule's lists.
+func comparisonSize(rules []rbacv1.PolicyRule) float64 {
+	total := 0.0
+	for _, r := range rules {
+		each := 200.0 // one PolicyRule
+		for _, list := range [][]string{r.APIGroups, r.Resources, r.ResourceNames, r.NonResourceURLs, r.Verbs} {
+			for _, s := range list {
+				each += float64(len(s)) / float64(len(list))
+			}
+		}
+		targets := float64(len(r.APIGroups))*float64(len(r.Resources))*float64(max(len(r.ResourceNames), 1)) + float64(len(r.NonResourceURLs))
+		total += each * targets * float64(len(r.Verbs))
+	}
+	return total
 }
 
 // mergeVerbs joins rules that differ in nothing but their verbs.
