@@ -73,6 +73,9 @@ type APIServerConfig struct {
 	FormerIssuers []string
 	Audiences     []string
 	JWKSURI       string
+	// MaxTokenExpiration and NoTokenExtension bound the lifetime of tokens, as in reviews.Config.
+	MaxTokenExpiration time.Duration
+	NoTokenExtension   bool
 
 	ServiceCIDRs []netip.Prefix
 	// Kubelets is how kubelets are connected to, ExtensionServers the certificate that
@@ -88,6 +91,13 @@ type APIServerConfig struct {
 
 	// MaxInFlight and MaxMutating bound concurrent requests; 0: the server's defaults.
 	MaxInFlight, MaxMutating int
+	// RequestTimeout, MinWatchTimeout and MaxStreams are as in apiserver.Config.
+	RequestTimeout, MinWatchTimeout time.Duration
+	MaxStreams                      int
+	// NotReadySeconds and UnreachableSeconds are the default tolerations of pods; nil: 300.
+	NotReadySeconds, UnreachableSeconds *int64
+	// ForwardRedirects passes the redirects of extension API servers on to clients.
+	ForwardRedirects bool
 	// WithoutFairness bounds requests by these two alone, without priority and fairness.
 	WithoutFairness bool
 
@@ -184,13 +194,18 @@ func newAPIServer(c APIServerConfig) (*apiServer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find this host's name: %w", err)
 	}
+	var proxyNames []string
+	if c.FrontProxy != nil {
+		proxyNames = c.FrontProxy.Names
+	}
 	objects, err := bootstrap.New(bootstrap.Config{
 		Caches: caches, Store: db, Prefix: c.Store.External.KeyPrefix(), ServiceCIDRs: c.ServiceCIDRs, Policy: c.Policy,
 		AdvertiseAddress: c.Advertise, Port: int32(c.Bind.Port()),
 		Hostname: hostname, Peer: c.Peer, Endpoints: c.Endpoints, Servers: c.Servers,
 		Serving:  func(ctx context.Context) error { return server.Serving(ctx) },
 		ClientCA: func() []byte { return c.ClientCA }, RequestHeaderCA: func() []byte { return c.FrontProxyCA },
-		Log: log.With("component", "bootstrap"),
+		RequestHeaderNames: proxyNames,
+		Log:                log.With("component", "bootstrap"),
 	})
 	if err != nil {
 		return nil, err
@@ -200,13 +215,15 @@ func newAPIServer(c APIServerConfig) (*apiServer, error) {
 		Caches: caches, Authorizer: rights, Scheme: scheme, Caller: caller,
 		Catalog:           func() match.Catalog { return server.Registry() },
 		StorageProtection: true,
-		Extra:             []seams.Admission{rights.Escalation()}, Log: log.With("component", "admission"),
+		NotReadySeconds:   c.NotReadySeconds, UnreachableSeconds: c.UnreachableSeconds,
+		Extra: []seams.Admission{rights.Escalation()}, Log: log.With("component", "admission"),
 	})
 	if err != nil {
 		return nil, err
 	}
 	endpoints, err := reviews.Endpoints(reviews.Config{
 		Tokens: users, Audiences: users.Audiences(), Authorizer: rights, Rules: rights, Issuer: issuer, Caches: caches,
+		MaxTokenExpiration: c.MaxTokenExpiration, NoTokenExtension: c.NoTokenExtension,
 	})
 	if err != nil {
 		return nil, err
@@ -218,7 +235,7 @@ func newAPIServer(c APIServerConfig) (*apiServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	others, err := aggregator.New(aggregator.Config{Caches: caches, Client: c.ExtensionServers, Log: log.With("component", "aggregator")})
+	others, err := aggregator.New(aggregator.Config{Caches: caches, Client: c.ExtensionServers, ForwardRedirects: c.ForwardRedirects, Log: log.With("component", "aggregator")})
 	if err != nil {
 		return nil, err
 	}
@@ -252,6 +269,7 @@ func newAPIServer(c APIServerConfig) (*apiServer, error) {
 		KubeletTLS:  c.Kubelets,
 		Flow:        flow,
 		MaxInFlight: c.MaxInFlight, MaxMutating: c.MaxMutating,
+		RequestTimeout: c.RequestTimeout, MinWatchTimeout: c.MinWatchTimeout, MaxStreams: c.MaxStreams,
 		GoawayChance: c.GoawayChance, Leave: objects.Leave, ShutdownDelay: c.ShutdownDelay, WatchGrace: c.WatchGrace,
 		ShutdownGrace: c.ShutdownGrace, ShutdownRetryAfter: c.ShutdownRetryAfter,
 		ServerAddress: address, Audit: c.Audit,

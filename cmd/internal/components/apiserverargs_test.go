@@ -43,6 +43,8 @@ func TestExtraArgs(t *testing.T) {
 
 func TestExtraArgsAreRefusedByName(t *testing.T) {
 	for name, tt := range map[string]struct{ value, want string }{
+		"request-timeout":                         {"-1s", "--request-timeout=-1s: must not be negative"},
+		"service-account-max-token-expiration":    {"1m", "--service-account-max-token-expiration=1m0s: must be at least 10m"},
 		"no-such":                                 {"1", "--no-such: skiff kube-apiserver has no such flag"},
 		"secure-port":                             {"1", "--secure-port: skiff up sets it itself"},
 		"etcd-servers":                            {"http://a", "--etcd-servers: skiff up sets it itself"},

@@ -1,8 +1,10 @@
 package components
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -45,6 +47,7 @@ type apiServerFlags struct {
 	profiling, fair  bool
 	audit            *audit.Options
 	balance          balanceFlags
+	limits           apiServerLimits
 }
 
 // frontProxyFlags are upstream's flags of proxies that name users in headers.
@@ -83,22 +86,21 @@ var admissionPlugins = strings.Fields(`NamespaceLifecycle LimitRanger ServiceAcc
 	ValidatingAdmissionWebhook ResourceQuota`)
 
 func KubeAPIServerCommand() *cobra.Command {
+	listenerAccepted := slices.DeleteFunc(slices.Clone(servingAccepted), func(o others) bool { return o.names == maxStreamsFlag })
 	return component{
 		name: "kube-apiserver", short: "Run an API server alone, with upstream's flags",
-		accepted: slices.Concat(servingAccepted, []others{
+		accepted: slices.Concat(listenerAccepted, []others{
 			{"features are at the defaults of the version that is served", "feature-gates emulated-version emulation-forward-compatible? min-compatibility-version runtime-config-emulation-forward-compatible?"},
 			{"the watch cache holds all resources and sizes itself", "watch-cache? watch-cache-sizes"},
 			{"what is stored is what upstream stores: protobuf, in etcd", "storage-backend storage-media-type storage-initialization-timeout"},
 			{"the server has no such endpoint", "contention-profiling? enable-logs-handler? debug-socket-path"},
 			{"metrics are served as they are", "allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version"},
-			{"requests end after a minute, watches when the client wants", "request-timeout min-request-timeout"},
 			{"the server is alive as long as its parts are", "livez-grace-period"},
 			{"collections are deleted one object after the other", "delete-collection-workers"},
 			{"garbage collection is served, whoever collects", "enable-garbage-collector?"},
-			{"ServiceAccount tokens are checked against the objects that they are bound to, and live as long as asked for", "service-account-lookup? service-account-extend-token-expiration? service-account-max-token-expiration"},
+			{"ServiceAccount tokens are always checked against the objects that they are bound to", "service-account-lookup?"},
 			{"kubelets are reached at their InternalIP first", "kubelet-preferred-address-types kubelet-timeout"},
-			{"not-ready and unreachable nodes are tolerated for 300 s", "default-not-ready-toleration-seconds default-unreachable-toleration-seconds"},
-			{"extension API servers are reached at their endpoints", "enable-aggregator-routing? aggregator-reject-forwarding-redirect?"},
+			{"extension API servers are reached at their endpoints", "enable-aggregator-routing?"},
 			{"leases of the store are shared by keys of the same minute", "lease-reuse-duration-seconds"},
 			{"the server's addresses are names enough", "external-hostname"},
 			{"the server passes nothing on to its peers: all serve the same version", "peer-ca-file"},
@@ -138,6 +140,7 @@ func (f *apiServerFlags) bind(flags *pflag.FlagSet) {
 	f.storage.bind(flags)
 	f.frontProxy.bind(flags)
 	f.balance.bind(flags)
+	f.limits.bind(flags)
 	f.audit = audit.NewOptions()
 	f.audit.AddFlags(flags)
 	flags.StringVar(&f.advertise, "advertise-address", "", "address that clients in the cluster are given; none: --bind-address, or this host's")
@@ -210,7 +213,7 @@ func (f *apiServerFlags) config(flags *pflag.FlagSet, log *slog.Logger) (cluster
 	if c.TokenKeys, err = publicKeys("service-account-key-file", f.tokenKeys); err != nil {
 		return none(err)
 	}
-	if err := f.balance.set(&c); err != nil {
+	if err := cmp.Or(f.balance.set(&c), f.limits.set(&c)); err != nil {
 		return none(err)
 	}
 	own := c.TokenKey.Public()
@@ -260,6 +263,9 @@ func (f *apiServerFlags) refuse() error {
 		if slices.Contains(admissionPlugins, p) {
 			return fmt.Errorf("--disable-admission-plugins=%s is not supported: the plugin always runs; leave it out", p)
 		}
+	}
+	if f.inFlight < 0 || f.mutate < 0 {
+		return errors.New("--max-requests-inflight and --max-mutating-requests-inflight must not be negative")
 	}
 	if !f.privileged {
 		return fmt.Errorf("--allow-privileged=false is not supported; label namespaces with pod-security.kubernetes.io/enforce instead")
