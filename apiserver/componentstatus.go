@@ -64,11 +64,11 @@ func (s *Server) leader(ctx context.Context, name string) error {
 		return fmt.Errorf("the Lease of %s is a %T", name, o.Runtime())
 	}
 	if l.Spec.HolderIdentity == nil || *l.Spec.HolderIdentity == "" || l.Spec.RenewTime == nil || l.Spec.LeaseDurationSeconds == nil {
-		return fmt.Errorf("nobody holds the Lease of %s", name)
+		return fmt.Errorf("the Lease of %s has no holder", name)
 	}
 	end := l.Spec.RenewTime.Add(time.Duration(*l.Spec.LeaseDurationSeconds) * time.Second)
 	if late := s.c.Clock.Now().Sub(end); late > 0 {
-		return fmt.Errorf("the Lease of %s ended %s ago", name, late.Round(time.Second))
+		return fmt.Errorf("the Lease of %s expired %s ago", name, late.Round(time.Second))
 	}
 	return nil
 }

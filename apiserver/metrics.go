@@ -148,7 +148,7 @@ func (r *measured) Flush() {
 func (r *measured) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	h, ok := r.ResponseWriter.(http.Hijacker)
 	if !ok {
-		return nil, nil, fmt.Errorf("the connection (%T) can not be upgraded; upgrades need HTTP/1.1", r.ResponseWriter)
+		return nil, nil, fmt.Errorf("the connection (%T) cannot be upgraded; upgrades need HTTP/1.1", r.ResponseWriter)
 	}
 	r.code = http.StatusSwitchingProtocols
 	r.hijacked()
@@ -177,11 +177,11 @@ func (m *metrics) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "apiserver_request_duration_seconds_sum{%s,code=\"%d\"} %g\n", k.labels(), k.code, counts[k].seconds)
 		fmt.Fprintf(w, "apiserver_request_duration_seconds_count{%s,code=\"%d\"} %d\n", k.labels(), k.code, counts[k].count)
 	}
-	fmt.Fprint(w, "# HELP apiserver_current_inflight_requests Requests in work.\n# TYPE apiserver_current_inflight_requests gauge\n")
+	fmt.Fprint(w, "# HELP apiserver_current_inflight_requests Requests being executed.\n# TYPE apiserver_current_inflight_requests gauge\n")
 	for _, k := range []string{"longRunning", "mutating", "readOnly"} {
 		fmt.Fprintf(w, "apiserver_current_inflight_requests{request_kind=%q} %d\n", k, m.inflight[k].Load())
 	}
-	fmt.Fprintf(w, "# HELP apiserver_dropped_requests_total Requests refused with 429.\n# TYPE apiserver_dropped_requests_total counter\napiserver_dropped_requests_total %d\n", m.dropped.Load())
+	fmt.Fprintf(w, "# HELP apiserver_dropped_requests_total Requests rejected with 429.\n# TYPE apiserver_dropped_requests_total counter\napiserver_dropped_requests_total %d\n", m.dropped.Load())
 	for _, write := range m.more {
 		write(w)
 	}

@@ -47,7 +47,7 @@ func (s *Server) shutdown(ctx context.Context, served <-chan error) error {
 	select {
 	case <-delay.C:
 	case err := <-served: // its listener is gone: nobody comes any more
-		s.log.Warn("the listener failed while the server ended", "err", err)
+		s.log.Warn("the listener failed during shutdown", "err", err)
 		served = nil
 	}
 	leaving.Wait() // it may need this server

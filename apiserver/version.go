@@ -58,6 +58,6 @@ func (s *Server) writeJSON(w http.ResponseWriter, v any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	if _, err := w.Write(b); err != nil {
-		s.log.Debug("client went away", "err", err)
+		s.log.Debug("client disconnected", "err", err)
 	}
 }

@@ -122,7 +122,7 @@ func (r *Registrar) keep(ctx context.Context) {
 		var again <-chan time.Time
 		if err := panics.Call(r.Log, "aggregator", func() error { return r.pass(ctx) }); err != nil {
 			if ctx.Err() == nil {
-				r.Log.Warn("register the server's own groups", "err", err)
+				r.Log.Warn("cannot register local APIServices", "err", err)
 			}
 			again = r.Clock.After(retry)
 		} else if !complete {

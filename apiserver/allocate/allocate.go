@@ -138,11 +138,11 @@ func (t *transaction) finish(ctx context.Context, success bool) {
 	for _, ip := range ips {
 		if err := t.a.ips.release(ctx, ip, t.svc); err != nil {
 			// The repair loop frees it once it has been without Service for a while.
-			t.a.log.Warn("release cluster IP", "ip", ip, "service", t.svc.Name, "namespace", t.svc.Namespace, "err", err)
+			t.a.log.Warn("cannot release cluster IP", "ip", ip, "service", t.svc.Name, "namespace", t.svc.Namespace, "err", err)
 		}
 	}
 	if err := t.a.ports.release(ctx, ports); err != nil {
-		t.a.log.Warn("release node ports", "ports", ports, "service", t.svc.Name, "namespace", t.svc.Namespace, "err", err)
+		t.a.log.Warn("cannot release node ports", "ports", ports, "service", t.svc.Name, "namespace", t.svc.Namespace, "err", err)
 	}
 }
 

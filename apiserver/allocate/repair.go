@@ -31,7 +31,7 @@ func (a *Allocator) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if err := panics.Call(a.log, "allocate", func() error { return a.Repair(ctx) }); err != nil && ctx.Err() == nil {
-			a.log.Warn("repair cluster IPs and node ports", "err", err)
+			a.log.Warn("cannot repair cluster IPs and node ports", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -144,7 +144,7 @@ func (a *Allocator) repairAddress(ctx context.Context, objects cacher.Resource, 
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read IPAddress %s: %w", name, err)
 	}
-	a.log.Info("allocating the cluster IP that a Service has", "ip", name, "service", s.Name, "namespace", s.Namespace)
+	a.log.Info("restoring the allocation of a Service's cluster IP", "ip", name, "service", s.Name, "namespace", s.Namespace)
 	if err := a.ips.make(ctx, objects, name, s); err != nil && !errors.Is(err, errTaken) {
 		return fmt.Errorf("allocate %s for Service %s/%s: %w", name, s.Namespace, s.Name, err)
 	}

@@ -84,7 +84,7 @@ func (r *record) encode(obj runtime.Object) *runtime.Unknown {
 	}
 	b, err := json.Marshal(obj)
 	if err != nil {
-		r.auditor.log.Error("encode for the audit log", "auditID", r.context.AuditID(), "type", fmt.Sprintf("%T", obj), "err", err)
+		r.auditor.log.Error("cannot encode an object for the audit log", "auditID", r.context.AuditID(), "type", fmt.Sprintf("%T", obj), "err", err)
 		return nil
 	}
 	return &runtime.Unknown{Raw: b, ContentType: runtime.ContentTypeJSON}

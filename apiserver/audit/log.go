@@ -124,7 +124,7 @@ func (b *logBackend) put(ev event) bool {
 		return true
 	}
 	if _, err := b.out.Write(line); err != nil {
-		b.log.Error("write to the audit log", "auditID", ev.AuditID, "stage", ev.Stage, "err", err)
+		b.log.Error("cannot write to the audit log", "auditID", ev.AuditID, "stage", ev.Stage, "err", err)
 		return !b.strict
 	}
 	return true

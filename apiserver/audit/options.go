@@ -35,15 +35,15 @@ const version = "audit.k8s.io/v1"
 // AddFlags adds all flags.
 func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	o.AddMainFlags(fs)
-	fs.StringVar(&o.Log.Format, "audit-log-format", o.Log.Format, "form of events: json, or legacy for a line of text")
+	fs.StringVar(&o.Log.Format, "audit-log-format", o.Log.Format, "audit log format: json or legacy")
 	fs.StringVar(&o.logVersion, "audit-log-version", o.logVersion, "API group and version of events in the log")
-	fs.IntVar(&o.Log.MaxSize, "audit-log-maxsize", o.Log.MaxSize, "megabytes at which the audit log is put aside and a new one begun; 0: never")
-	fs.IntVar(&o.Log.MaxAge, "audit-log-maxage", o.Log.MaxAge, "days that audit logs put aside are kept; 0: for ever")
-	fs.IntVar(&o.Log.MaxBackups, "audit-log-maxbackup", o.Log.MaxBackups, "how many audit logs put aside are kept; 0: all")
-	fs.BoolVar(&o.Log.Compress, "audit-log-compress", o.Log.Compress, "gzip audit logs that are put aside")
+	fs.IntVar(&o.Log.MaxSize, "audit-log-maxsize", o.Log.MaxSize, "size in megabytes at which the audit log is rotated; 0 disables rotation")
+	fs.IntVar(&o.Log.MaxAge, "audit-log-maxage", o.Log.MaxAge, "days to keep rotated audit logs; 0 keeps them forever")
+	fs.IntVar(&o.Log.MaxBackups, "audit-log-maxbackup", o.Log.MaxBackups, "number of rotated audit logs to keep; 0 keeps all")
+	fs.BoolVar(&o.Log.Compress, "audit-log-compress", o.Log.Compress, "compress rotated audit logs with gzip")
 	fs.StringVar(&o.Webhook.ConfigFile, "audit-webhook-config-file", o.Webhook.ConfigFile, "kubeconfig of the server that audit events are sent to")
 	fs.StringVar(&o.webhookVersion, "audit-webhook-version", o.webhookVersion, "API group and version of events that are sent")
-	fs.DurationVar(&o.Webhook.InitialBackoff, "audit-webhook-initial-backoff", o.Webhook.InitialBackoff, "how long to wait before what failed is sent again")
+	fs.DurationVar(&o.Webhook.InitialBackoff, "audit-webhook-initial-backoff", o.Webhook.InitialBackoff, "delay before the first retry of a failed audit webhook request")
 	for _, b := range []struct {
 		name     string
 		mode     *Mode
@@ -51,16 +51,16 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		truncate *TruncateConfig
 	}{{"log", &o.Log.Mode, &o.Log.Batch, &o.Log.Truncate}, {"webhook", &o.Webhook.Mode, &o.Webhook.Batch, &o.Webhook.Truncate}} {
 		p := "audit-" + b.name + "-"
-		fs.StringVar((*string)(b.mode), p+"mode", string(*b.mode), "batch, blocking or blocking-strict: keep events later, before the request goes on, or refuse it where that fails")
-		fs.IntVar(&b.batch.BufferSize, p+"batch-buffer-size", b.batch.BufferSize, "events that may wait in batch mode; those beyond are lost")
-		fs.IntVar(&b.batch.MaxBatchSize, p+"batch-max-size", b.batch.MaxBatchSize, "events in a batch")
-		fs.DurationVar(&b.batch.MaxWait, p+"batch-max-wait", b.batch.MaxWait, "how long a batch waits to be full")
-		fs.BoolVar(&b.batch.ThrottleEnable, p+"batch-throttle-enable", b.batch.ThrottleEnable, "bound the rate of batches")
+		fs.StringVar((*string)(b.mode), p+"mode", string(*b.mode), "batch (asynchronous), blocking, or blocking-strict (reject the request if its event cannot be recorded)")
+		fs.IntVar(&b.batch.BufferSize, p+"batch-buffer-size", b.batch.BufferSize, "number of events to buffer in batch mode; additional events are dropped")
+		fs.IntVar(&b.batch.MaxBatchSize, p+"batch-max-size", b.batch.MaxBatchSize, "maximum number of events in a batch")
+		fs.DurationVar(&b.batch.MaxWait, p+"batch-max-wait", b.batch.MaxWait, "maximum delay before an incomplete batch is written")
+		fs.BoolVar(&b.batch.ThrottleEnable, p+"batch-throttle-enable", b.batch.ThrottleEnable, "limit the rate of batches")
 		fs.Float32Var(&b.batch.ThrottleQPS, p+"batch-throttle-qps", b.batch.ThrottleQPS, "batches per second")
-		fs.IntVar(&b.batch.ThrottleBurst, p+"batch-throttle-burst", b.batch.ThrottleBurst, "batches at once after a pause")
-		fs.BoolVar(&b.truncate.Enabled, p+"truncate-enabled", b.truncate.Enabled, "bound the size of events and batches")
-		fs.Int64Var(&b.truncate.MaxBatchSize, p+"truncate-max-batch-size", b.truncate.MaxBatchSize, "bytes in a batch")
-		fs.Int64Var(&b.truncate.MaxEventSize, p+"truncate-max-event-size", b.truncate.MaxEventSize, "bytes in an event; a larger one loses its objects, or is lost")
+		fs.IntVar(&b.batch.ThrottleBurst, p+"batch-throttle-burst", b.batch.ThrottleBurst, "burst limit for batches")
+		fs.BoolVar(&b.truncate.Enabled, p+"truncate-enabled", b.truncate.Enabled, "limit the size of events and batches")
+		fs.Int64Var(&b.truncate.MaxBatchSize, p+"truncate-max-batch-size", b.truncate.MaxBatchSize, "maximum size of a batch in bytes")
+		fs.Int64Var(&b.truncate.MaxEventSize, p+"truncate-max-event-size", b.truncate.MaxEventSize, "maximum size of an event in bytes; a larger event loses its objects, and is dropped if still too large")
 	}
 }
 

@@ -290,7 +290,7 @@ func (r *record) Flush() {
 func (r *record) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	h, ok := r.ResponseWriter.(http.Hijacker)
 	if !ok {
-		return nil, nil, fmt.Errorf("the connection (%T) can not be upgraded; upgrades need HTTP/1.1", r.ResponseWriter)
+		return nil, nil, fmt.Errorf("the connection (%T) cannot be upgraded; upgrades need HTTP/1.1", r.ResponseWriter)
 	}
 	r.begun(http.StatusSwitchingProtocols)
 	return h.Hijack()

@@ -103,7 +103,7 @@ func (b *webhookBackend) put(ev event) bool {
 		return true
 	}
 	if err := b.block(line); err != nil {
-		b.log.Error("send to the audit webhook", "auditID", ev.AuditID, "stage", ev.Stage, "err", err)
+		b.log.Error("cannot send to the audit webhook", "auditID", ev.AuditID, "stage", ev.Stage, "err", err)
 		return !b.strict
 	}
 	return true
@@ -119,7 +119,7 @@ func (b *webhookBackend) run(ctx context.Context) error {
 	return nil
 }
 
-var errEnded = errors.New("the server has ended")
+var errEnded = errors.New("the server has stopped")
 
 // block sends an event while its request waits.
 func (b *webhookBackend) block(line []byte) error {
@@ -212,7 +212,7 @@ func (b *webhookBackend) post(ctx context.Context, body []byte) error {
 	}
 	defer resp.Body.Close()
 	if _, err := io.Copy(io.Discard, io.LimitReader(resp.Body, 1<<20)); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", b.url, err)
+		return fmt.Errorf("read the response from %s: %w", b.url, err)
 	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		return fmt.Errorf("%s answered %s", b.url, resp.Status)

@@ -63,7 +63,7 @@ func (m *UseMarker) Run(ctx context.Context) error {
 		m.mu.Unlock()
 		for s, today := range marks {
 			if err := panics.Call(m.log, "token-uses", func() error { return m.write(ctx, s, today) }); err != nil && ctx.Err() == nil {
-				m.log.Warn("note the use of a token", "namespace", s.namespace, "secret", s.name, "err", err)
+				m.log.Warn("cannot record the use of a legacy token", "namespace", s.namespace, "secret", s.name, "err", err)
 			}
 		}
 	}

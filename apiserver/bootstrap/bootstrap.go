@@ -169,7 +169,7 @@ func (b *Bootstrap) Run(ctx context.Context) error {
 			err = b.contain(ctx, b.keep)
 		}
 		if err != nil && ctx.Err() == nil {
-			b.Log.Warn("keep the cluster's standard objects", "err", err)
+			b.Log.Warn("cannot reconcile the default objects", "err", err)
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (b *Bootstrap) retract(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaveTime)
 	defer cancel()
 	if err := b.endpoints.withdraw(ctx, false); err != nil {
-		b.Log.Debug("did not take away the address of the process before", "err", err)
+		b.Log.Debug("cannot remove the previous process's endpoint", "err", err)
 	}
 }
 
@@ -219,7 +219,7 @@ func (b *Bootstrap) Leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaveTime)
 	defer cancel()
 	if err := errors.Join(b.endpoints.withdraw(ctx, true), b.identity.withdraw(ctx)); err != nil {
-		b.Log.Info("did not take this API server out of the kubernetes endpoints", "err", err)
+		b.Log.Info("cannot remove this API server from the kubernetes endpoints", "err", err)
 	}
 }
 
@@ -240,7 +240,7 @@ func (b *Bootstrap) first(ctx context.Context, ensure func(context.Context) erro
 		if pass >= tries && !passes(err) {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
-		b.Log.Warn("make the cluster's standard objects, trying again", "err", err)
+		b.Log.Warn("cannot create the default objects; retrying", "err", err)
 		timer := b.Clock.NewTimer(200 * time.Millisecond << min(pass-1, tries-1))
 		select {
 		case <-ctx.Done():

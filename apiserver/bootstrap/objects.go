@@ -116,7 +116,7 @@ func (b *Bootstrap) ensureServiceCIDR(ctx context.Context) error {
 	grows := len(cidrs) == 2 && len(current.Spec.CIDRs) == 1 && current.Spec.CIDRs[0] == cidrs[0]
 	if !grows {
 		if !slices.Equal(current.Spec.CIDRs, cidrs) {
-			b.Log.Warn("the service CIDRs of this API server are not those of the cluster", "configured", cidrs, "cluster", current.Spec.CIDRs)
+			b.Log.Warn("the service CIDRs of this API server differ from the cluster's", "configured", cidrs, "cluster", current.Spec.CIDRs)
 			return nil
 		}
 		if len(current.Status.Conditions) > 0 || current.DeletionTimestamp != nil {

@@ -243,7 +243,7 @@ func envelope(obj runtime.Object, gvk schema.GroupVersionKind) (*form, error) {
 		return nil, fmt.Errorf("encode %s: %w", kind, err)
 	}
 	if written != n {
-		return nil, fmt.Errorf("encode %s: %d bytes where %d were announced: the object was modified meanwhile", kind, written, n)
+		return nil, fmt.Errorf("encode %s: %d bytes where %d were announced: the object was modified concurrently", kind, written, n)
 	}
 	b = append(b, 0x1a, 0x00, 0x22, 0x00) // contentEncoding and contentType, both empty
 	return &form{bytes: b, offset: start, end: start + n, cost: int64(cap(b))}, nil

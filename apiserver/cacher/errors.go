@@ -94,5 +94,5 @@ func expiredContinue(inconsistent string) error {
 
 func slowWatcher(r *resource) error {
 	return apierrors.NewResourceExpired(
-		fmt.Sprintf("the watch on %s was too slow: events it has not read are gone", r.api.GR()))
+		fmt.Sprintf("the watch on %s was too slow: its unread events have expired", r.api.GR()))
 }

@@ -129,10 +129,10 @@ func (s *Caches) runFeed(ctx context.Context) {
 			retry = feedRetryMin // it worked for a while: what broke it is another matter
 		}
 		if errors.Is(err, store.ErrCompacted) {
-			s.log.Warn("the watch cache fell behind compaction and is read anew", "err", err)
+			s.log.Warn("the watch cache fell behind compaction and is reloading", "err", err)
 			s.reset()
 		} else {
-			s.log.Warn("watch on the store ended", "err", err)
+			s.log.Warn("watch on the store closed; retrying", "err", err)
 		}
 		t := s.cfg.Clock.NewTimer(retry)
 		select {

@@ -11,7 +11,7 @@ import (
 )
 
 // errHistoryMoved: the history changed while it was being extended.
-var errHistoryMoved = errors.New("history was reset or trimmed meanwhile")
+var errHistoryMoved = errors.New("history was reset or trimmed concurrently")
 
 // extendMargin is in revisions.
 const extendMargin = 1000

@@ -22,7 +22,7 @@ func (r *resource) Create(ctx context.Context, obj runtime.Object, ttl time.Dura
 	}
 	o, ok := obj.(api.Object)
 	if !ok || o.GetName() == "" || r.api.Namespaced != (o.GetNamespace() != "") {
-		return nil, internalError(fmt.Errorf("create %s: the object lacks a name or has the wrong scope", r.api.GR()))
+		return nil, internalError(fmt.Errorf("create %s: the object has no name or has the wrong scope", r.api.GR()))
 	}
 	key := r.key(o.GetNamespace(), o.GetName())
 	raw, err := r.codec.encode(obj)

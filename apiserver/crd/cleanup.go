@@ -32,7 +32,7 @@ func (c *Controller) startCleanup(ctx context.Context, d *apiextensionsv1.Custom
 	s := c.served[d.Name]
 	if s == nil {
 		if err := c.finish(ctx, d, "NeverEstablished", "resource was never established"); err != nil {
-			c.Log.Warn("let custom resource definition go", "name", d.Name, "err", err)
+			c.Log.Warn("cannot finalize CustomResourceDefinition", "name", d.Name, "err", err)
 			c.enqueueLater(ctx, d.Name, cleaning)
 		}
 		return
@@ -143,7 +143,7 @@ func (c *Controller) deleteAll(ctx context.Context, s *serving) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return errors.New("watch of the objects ended")
+	return errors.New("the watch on the custom resources closed")
 }
 
 func remove(ctx context.Context, store seams.Store, o cacher.Object) error {

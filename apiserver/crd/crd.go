@@ -178,7 +178,7 @@ func (c *Controller) process(ctx context.Context, name string, cleaning *sync.Wa
 	if ctx.Err() != nil {
 		return
 	}
-	c.Log.Warn("serve custom resource definition", "name", name, "err", err)
+	c.Log.Warn("cannot serve CustomResourceDefinition", "name", name, "err", err)
 	c.noteInitial(name) // one that is broken must not keep the server from being ready
 	n := min(c.retries[name], 8)
 	c.retries[name]++

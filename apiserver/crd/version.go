@@ -71,12 +71,12 @@ func (v *version) newChecks() (*checks, error) {
 	c := &checks{}
 	var err error
 	if c.object, _, err = validation.NewSchemaValidator(v.internal); err != nil {
-		return nil, fmt.Errorf("make the validator of %s: %w", v.gvk, err)
+		return nil, fmt.Errorf("build the validator of %s: %w", v.gvk, err)
 	}
 	if v.hasStatus() && v.internal != nil {
 		if s, ok := v.internal.Properties["status"]; ok {
 			if c.status, _, err = validation.NewSchemaValidator(&s); err != nil {
-				return nil, fmt.Errorf("make the validator of the status of %s: %w", v.gvk, err)
+				return nil, fmt.Errorf("build the validator of the status of %s: %w", v.gvk, err)
 			}
 		}
 	}

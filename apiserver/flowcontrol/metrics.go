@@ -78,13 +78,13 @@ func (k *Controller) WriteMetrics(w io.Writer) {
 		name, help string
 		value      func(state) int
 	}{
-		{"nominal_limit_seats", "Seats that a level has a right to.", func(s state) int { return s.seats.nominal }},
-		{"lower_limit_seats", "Seats that a level keeps however much it lends.", func(s state) int { return s.seats.least }},
-		{"upper_limit_seats", "Seats that a level may have with what it borrows.", func(s state) int { return s.seats.most }},
-		{"current_limit_seats", "Seats that a level has now.", func(s state) int { return s.limit }},
-		{"current_executing_seats", "Seats that requests in work take.", func(s state) int { return s.inUse }},
-		{"current_executing_requests", "Requests in work.", func(s state) int { return s.executing }},
-		{"current_inqueue_requests", "Requests that wait.", func(s state) int { return s.waiting }},
+		{"nominal_limit_seats", "Nominal seats of a priority level.", func(s state) int { return s.seats.nominal }},
+		{"lower_limit_seats", "Minimum seats of a priority level after lending.", func(s state) int { return s.seats.least }},
+		{"upper_limit_seats", "Maximum seats of a priority level after borrowing.", func(s state) int { return s.seats.most }},
+		{"current_limit_seats", "Current seats of a priority level.", func(s state) int { return s.limit }},
+		{"current_executing_seats", "Seats used by executing requests.", func(s state) int { return s.inUse }},
+		{"current_executing_requests", "Requests being executed.", func(s state) int { return s.executing }},
+		{"current_inqueue_requests", "Queued requests.", func(s state) int { return s.waiting }},
 	} {
 		fmt.Fprintf(w, "# HELP %s%s %s\n# TYPE %s%s gauge\n", prefix, g.name, g.help, prefix, g.name)
 		for i, n := range names {
@@ -99,14 +99,14 @@ func (k *Controller) WriteMetrics(w io.Writer) {
 			}
 		}
 	}
-	perFlow("dispatched_requests_total", "counter", "Requests that went to work.", func(labels string, f flowCount) {
+	perFlow("dispatched_requests_total", "counter", "Requests dispatched for execution.", func(labels string, f flowCount) {
 		fmt.Fprintf(w, "%sdispatched_requests_total{%s} %d\n", prefix, labels, f.dispatched)
 	})
-	perFlow("request_wait_duration_seconds", "summary", "How long requests waited that went to work.", func(labels string, f flowCount) {
+	perFlow("request_wait_duration_seconds", "summary", "Time that dispatched requests spent queued.", func(labels string, f flowCount) {
 		fmt.Fprintf(w, "%srequest_wait_duration_seconds_sum{%s} %g\n", prefix, labels, f.waited.Seconds())
 		fmt.Fprintf(w, "%srequest_wait_duration_seconds_count{%s} %d\n", prefix, labels, f.dispatched)
 	})
-	fmt.Fprintf(w, "# HELP %srejected_requests_total Requests refused with 429.\n# TYPE %srejected_requests_total counter\n", prefix, prefix)
+	fmt.Fprintf(w, "# HELP %srejected_requests_total Requests rejected with 429.\n# TYPE %srejected_requests_total counter\n", prefix, prefix)
 	for i, n := range names {
 		keys := slices.SortedFunc(maps.Keys(states[i].refused), func(a, b refusal) int {
 			return cmp.Or(strings.Compare(a.schema, b.schema), strings.Compare(a.reason, b.reason))

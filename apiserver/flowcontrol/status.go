@@ -35,7 +35,7 @@ func (k *Controller) keepStatus(ctx context.Context) {
 				continue
 			}
 			if err := k.writeStatus(ctx, fs, want); err != nil && ctx.Err() == nil {
-				k.Log.Warn("write the status of a FlowSchema", "flowschema", fs.Name, "err", err)
+				k.Log.Warn("cannot update the status of a FlowSchema", "flowschema", fs.Name, "err", err)
 				again = k.Clock.After(retryStatus)
 			}
 		}

@@ -55,7 +55,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		f.log.Warn("watch of the cache ended, starting over", "err", err)
+		f.log.Warn("watch on the cache closed; restarting", "err", err)
 		if time.Since(started) > backoff.Cap {
 			delay = backoff
 		}

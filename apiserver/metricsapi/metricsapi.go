@@ -104,7 +104,7 @@ func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastRe
 func (s *Source) Nodes(ctx context.Context) []runtime.Object {
 	all, err := lookup.CachedList[*corev1.Node](ctx, s.Caches, nodeResource, "")
 	if err != nil {
-		s.Log.Warn("list nodes for their metrics", "err", err)
+		s.Log.Warn("cannot list nodes for node metrics", "err", err)
 		return nil
 	}
 	if name := nameOf(ctx); name != "" {
@@ -134,7 +134,7 @@ func (s *Source) Pods(ctx context.Context) []runtime.Object {
 	}
 	pods, err := lookup.CachedList[*corev1.Pod](ctx, s.Caches, podResource, namespace)
 	if err != nil {
-		s.Log.Warn("list pods for their metrics", "err", err)
+		s.Log.Warn("cannot list pods for pod metrics", "err", err)
 		return nil
 	}
 	name := nameOf(ctx)
@@ -148,7 +148,7 @@ func (s *Source) Pods(ctx context.Context) []runtime.Object {
 	})
 	all, err := lookup.CachedList[*corev1.Node](ctx, s.Caches, nodeResource, "")
 	if err != nil {
-		s.Log.Warn("list nodes for metrics of pods", "err", err)
+		s.Log.Warn("cannot list nodes for pod metrics", "err", err)
 		return nil
 	}
 	windows := s.measure(ctx, slices.DeleteFunc(all, func(n *corev1.Node) bool { return !on[n.Name] }))
@@ -226,7 +226,7 @@ func (s *Source) measure(ctx context.Context, nodes []*corev1.Node) map[string]*
 			})
 			if err != nil {
 				if ctx.Err() == nil {
-					s.Log.Warn("read a node's metrics", "node", n.Name, "err", err)
+					s.Log.Warn("cannot read node metrics", "node", n.Name, "err", err)
 				}
 				return nil
 			}

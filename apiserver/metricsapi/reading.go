@@ -140,16 +140,16 @@ func (s *Source) get(ctx context.Context, n *corev1.Node, path string) (io.ReadC
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+host+path, nil)
 	if err != nil {
-		return nil, fmt.Errorf("ask the kubelet: %w", err)
+		return nil, fmt.Errorf("query the kubelet: %w", err)
 	}
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask the kubelet: %w", err)
+		return nil, fmt.Errorf("query the kubelet: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200)) // for the message alone
 		_ = resp.Body.Close()
-		return nil, fmt.Errorf("ask the kubelet: GET %s: %s: %s", path, resp.Status, strings.TrimSpace(string(text)))
+		return nil, fmt.Errorf("query the kubelet: GET %s: %s: %s", path, resp.Status, strings.TrimSpace(string(text)))
 	}
 	return http.MaxBytesReader(nil, resp.Body, maxResponse), nil
 }

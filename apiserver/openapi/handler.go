@@ -174,12 +174,12 @@ func (h *Handler) serveIndex(w http.ResponseWriter, _ *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8") // so upstream's says
 	if _, err := w.Write(index); err != nil {
-		h.Logger.Debug("client went away", "err", err)
+		h.Logger.Debug("client disconnected", "err", err)
 	}
 }
 
 func (h *Handler) broken(w http.ResponseWriter, err error) {
-	h.Logger.Error("building an OpenAPI document", "err", err)
+	h.Logger.Error("cannot build an OpenAPI document", "err", err)
 	http.Error(w, err.Error(), http.StatusInternalServerError)
 }
 
@@ -222,7 +222,7 @@ func (h *Handler) serveGroup(w http.ResponseWriter, req *http.Request, path stri
 	}
 	head.Set("Content-Type", "application/json")
 	if _, err := w.Write(b); err != nil {
-		h.Logger.Debug("client went away", "err", err)
+		h.Logger.Debug("client disconnected", "err", err)
 	}
 }
 

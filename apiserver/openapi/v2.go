@@ -51,7 +51,7 @@ func (h *Handler) serveV2(w http.ResponseWriter, req *http.Request) {
 	}
 	head.Set("Content-Type", media)
 	if _, err := w.Write(body); err != nil {
-		h.Logger.Debug("client went away", "err", err)
+		h.Logger.Debug("client disconnected", "err", err)
 	}
 }
 

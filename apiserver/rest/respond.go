@@ -278,7 +278,7 @@ func (g *Registry) WriteError(w http.ResponseWriter, req *http.Request, err erro
 	w.Header().Set("Content-Length", strconv.Itoa(len(b)))
 	w.WriteHeader(int(s.Code))
 	if _, err := w.Write(b); err != nil {
-		g.Logger.Debug("client went away", "err", err)
+		g.Logger.Debug("client disconnected", "err", err)
 	}
 }
 

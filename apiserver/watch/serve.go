@@ -37,7 +37,7 @@ func Serve(w http.ResponseWriter, req *http.Request, f Framing, src Source) erro
 	}
 	flusher, ok := w.(http.Flusher)
 	if !ok {
-		return fmt.Errorf("unable to start watch: the connection (%T) can not be flushed", w)
+		return fmt.Errorf("unable to start watch: the connection (%T) cannot be flushed", w)
 	}
 	w.Header().Set("Content-Type", f.ContentType())
 	w.Header().Set("Cache-Control", "no-cache, private")

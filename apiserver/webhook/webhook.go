@@ -123,10 +123,10 @@ func (c *Caller) Post(ctx context.Context, t *Target, in, out any) error {
 	defer func() { _ = resp.Body.Close() }()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
 	if err != nil {
-		return fmt.Errorf("read answer: %w", err)
+		return fmt.Errorf("read response: %w", err)
 	}
 	if len(answer) > maxAnswer {
-		return fmt.Errorf("answer is longer than %d bytes", maxAnswer)
+		return fmt.Errorf("response is larger than %d bytes", maxAnswer)
 	}
 	if err := decodelimit.JSON(answer, reflect.TypeOf(out)); err != nil {
 		return fmt.Errorf("decode response: %w", err)

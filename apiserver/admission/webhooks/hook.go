@@ -155,7 +155,7 @@ func (h *hook) concerns(ctx context.Context, c *Config, w *match.Write) (match.H
 	case err == nil:
 		return hit, ok, nil
 	case h.ignore:
-		c.Log.Warn("match conditions of a webhook failed, not called", "webhook", h.name, "err", err)
+		c.Log.Warn("skipping a webhook whose match conditions failed", "webhook", h.name, "err", err)
 		return hit, false, nil
 	}
 	return hit, false, apierrors.NewForbidden(w.Resource.GroupResource(), w.Name, err)

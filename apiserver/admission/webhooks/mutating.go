@@ -91,7 +91,7 @@ func (m *Mutating) call(ctx context.Context, h *hook, w *match.Write, r *match.R
 	}
 	if err = h.failed(ctx, err); err == nil {
 		h.noteIgnored(ctx, failedMutationPrefix, at)
-		m.Log.Warn("webhook failed, its policy is to ignore that", "webhook", h.name)
+		m.Log.Warn("webhook failed; ignored because of its failurePolicy", "webhook", h.name)
 	}
 	return err
 }

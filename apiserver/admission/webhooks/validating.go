@@ -83,7 +83,7 @@ func (v *Validating) Validate(ctx context.Context, w *match.Write) error {
 			}
 			if errs[i] = q.hook.failed(ctx, err); errs[i] == nil {
 				q.hook.noteIgnored(ctx, failedValidationPrefix, place{index: i})
-				v.Log.Warn("webhook failed, its policy is to ignore that", "webhook", q.hook.name, "err", err)
+				v.Log.Warn("webhook failed; ignored because of its failurePolicy", "webhook", q.hook.name, "err", err)
 			}
 		})
 	}

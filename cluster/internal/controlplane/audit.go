@@ -14,7 +14,7 @@ import (
 // own, and refuses what it would not start with.
 func CheckAudit(c *config.AuditConfig) error {
 	if c.PolicyFile == "" || c.LogPath == "" {
-		return errors.New("--audit-policy-file and --audit-log-path go together: one says what is recorded, the other where")
+		return errors.New("--audit-policy-file and --audit-log-path must be set together")
 	}
 	if _, err := audit.LoadPolicy(c.PolicyFile); err != nil {
 		return fmt.Errorf("--audit-policy-file: %w", err)

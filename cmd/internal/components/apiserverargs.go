@@ -106,7 +106,7 @@ func (f *apiServerFlags) overlay(given func(string) bool, c *cluster.APIServerCo
 	}
 	if given("event-ttl") {
 		if f.storage.eventTTL <= 0 {
-			return fmt.Errorf("--event-ttl=%s: want more than 0s", f.storage.eventTTL)
+			return fmt.Errorf("--event-ttl=%s: must be positive", f.storage.eventTTL)
 		}
 		c.Store.EventTTL = f.storage.eventTTL
 	}

@@ -59,13 +59,13 @@ func TestExtraArgsAreRefusedByName(t *testing.T) {
 		"token-auth-file":                         {"/nonexistent", "--token-auth-file"},
 		"tls-min-version":                         {"VersionTLS10", "--tls-min-version"},
 		"audit-policy-file":                       {"/nonexistent", "--audit-policy-file"},
-		"event-ttl":                               {"0s", "--event-ttl=0s: want more than 0s"},
+		"event-ttl":                               {"0s", "--event-ttl=0s: must be positive"},
 		"endpoint-reconciler-type":                {"magic", "--endpoint-reconciler-type"},
-		"apiserver-count":                         {"0", "--apiserver-count=0: want 1 or more"},
-		"shutdown-delay-duration":                 {"-1s", "--shutdown-delay-duration=-1s: want 0s or more"},
-		"goaway-chance":                           {"0.5", "--goaway-chance=0.5: want 0 to 0.02"},
-		"peer-advertise-ip":                       {"192.0.2.1", "--peer-advertise-ip and --peer-advertise-port: give both or neither"},
-		"shutdown-watch-termination-grace-period": {"-1s", "--shutdown-watch-termination-grace-period=-1s: want 0s or more"},
+		"apiserver-count":                         {"0", "--apiserver-count=0: must be at least 1"},
+		"shutdown-delay-duration":                 {"-1s", "--shutdown-delay-duration=-1s: must not be negative"},
+		"goaway-chance":                           {"0.5", "--goaway-chance=0.5: must be between 0 and 0.02"},
+		"peer-advertise-ip":                       {"192.0.2.1", "--peer-advertise-ip and --peer-advertise-port: set both or neither"},
+		"shutdown-watch-termination-grace-period": {"-1s", "--shutdown-watch-termination-grace-period=-1s: must not be negative"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.APIServerConfig{Serving: &tls.Config{}}

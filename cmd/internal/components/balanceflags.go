@@ -30,14 +30,14 @@ var balanceNames = []string{"endpoint-reconciler-type", "apiserver-count", "peer
 	"shutdown-delay-duration", "shutdown-watch-termination-grace-period", "shutdown-send-retry-after", "goaway-chance"}
 
 func (f *balanceFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.reconciler, "endpoint-reconciler-type", string(bootstrap.Leased), "how addresses come behind the kubernetes Service: lease, master-count (deprecated) or none")
-	flags.IntVar(&f.servers, "apiserver-count", 1, "API servers of the cluster, for --endpoint-reconciler-type=master-count")
-	flags.StringVar(&f.peerIP, "peer-advertise-ip", "", "address that other API servers reach this one at; none: the advertised one")
-	flags.StringVar(&f.peerPort, "peer-advertise-port", "", "port that other API servers reach this one at")
-	flags.DurationVar(&f.delay, "shutdown-delay-duration", 0, "how long requests are served as before once the server is told to end and /readyz fails; balancers notice meanwhile")
-	flags.DurationVar(&f.watches, "shutdown-watch-termination-grace-period", 0, "over how long watches end, then; 0: all at once")
-	flags.BoolVar(&f.retryAfter, "shutdown-send-retry-after", false, "answer new requests with 429, then, until those in work are through, instead of refusing connections")
-	flags.Float64Var(&f.goaway, "goaway-chance", 0, "share of HTTP/2 requests, from 0 to 0.02, after which the client is told to connect anew")
+	flags.StringVar(&f.reconciler, "endpoint-reconciler-type", string(bootstrap.Leased), "reconciler for the endpoints of the kubernetes Service: lease, master-count (deprecated) or none")
+	flags.IntVar(&f.servers, "apiserver-count", 1, "number of API servers, for --endpoint-reconciler-type=master-count")
+	flags.StringVar(&f.peerIP, "peer-advertise-ip", "", "IP address advertised to other API servers (default --advertise-address)")
+	flags.StringVar(&f.peerPort, "peer-advertise-port", "", "port advertised to other API servers")
+	flags.DurationVar(&f.delay, "shutdown-delay-duration", 0, "how long to keep serving at shutdown while /readyz fails, so that load balancers notice")
+	flags.DurationVar(&f.watches, "shutdown-watch-termination-grace-period", 0, "period over which watches are closed at shutdown; 0 closes them immediately")
+	flags.BoolVar(&f.retryAfter, "shutdown-send-retry-after", false, "at shutdown, reject new requests with 429 until in-flight requests finish")
+	flags.Float64Var(&f.goaway, "goaway-chance", 0, "fraction of HTTP/2 requests, from 0 to 0.02, that make the client reconnect")
 }
 
 // set takes what the flags say into the configuration.
@@ -48,22 +48,22 @@ func (f *balanceFlags) set(c *cluster.APIServerConfig) error {
 	}
 	switch {
 	case f.servers <= 0:
-		return fmt.Errorf("--apiserver-count=%d: want 1 or more", f.servers)
+		return fmt.Errorf("--apiserver-count=%d: must be at least 1", f.servers)
 	case f.delay < 0:
-		return fmt.Errorf("--shutdown-delay-duration=%s: want 0s or more", f.delay)
+		return fmt.Errorf("--shutdown-delay-duration=%s: must not be negative", f.delay)
 	case f.watches < 0:
-		return fmt.Errorf("--shutdown-watch-termination-grace-period=%s: want 0s or more", f.watches)
+		return fmt.Errorf("--shutdown-watch-termination-grace-period=%s: must not be negative", f.watches)
 	case f.goaway < 0 || f.goaway > 0.02:
-		return fmt.Errorf("--goaway-chance=%v: want 0 to 0.02", f.goaway)
+		return fmt.Errorf("--goaway-chance=%v: must be between 0 and 0.02", f.goaway)
 	case (f.peerIP == "") != (f.peerPort == ""):
-		return fmt.Errorf("--peer-advertise-ip and --peer-advertise-port: give both or neither")
+		return fmt.Errorf("--peer-advertise-ip and --peer-advertise-port: set both or neither")
 	case f.peerIP != "":
 		peer, err := netip.ParseAddrPort(f.peerIP + ":" + f.peerPort)
 		if a, aerr := netip.ParseAddr(f.peerIP); aerr == nil && a.Is6() {
 			peer, err = netip.ParseAddrPort("[" + f.peerIP + "]:" + f.peerPort)
 		}
 		if err != nil {
-			return fmt.Errorf("--peer-advertise-ip=%s --peer-advertise-port=%s: want an IP address and a port", f.peerIP, f.peerPort)
+			return fmt.Errorf("--peer-advertise-ip=%s --peer-advertise-port=%s: must be an IP address and a port", f.peerIP, f.peerPort)
 		}
 		c.Peer = peer
 	}

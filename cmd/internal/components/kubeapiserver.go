@@ -58,12 +58,12 @@ type frontProxyFlags struct {
 }
 
 func (f *frontProxyFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.ca, "requestheader-client-ca-file", "", "CA of proxies that name users in headers")
-	flags.StringSliceVar(&f.names, "requestheader-allowed-names", nil, "common names of these proxies; none: any that the CA signed")
-	flags.StringSliceVar(&f.users, "requestheader-username-headers", nil, "headers that name the user")
-	flags.StringSliceVar(&f.uids, "requestheader-uid-headers", nil, "headers of the user's UID")
-	flags.StringSliceVar(&f.groups, "requestheader-group-headers", nil, "headers of the user's groups")
-	flags.StringSliceVar(&f.extra, "requestheader-extra-headers-prefix", nil, "prefixes of headers of further properties")
+	flags.StringVar(&f.ca, "requestheader-client-ca-file", "", "CA bundle that verifies authenticating proxies")
+	flags.StringSliceVar(&f.names, "requestheader-allowed-names", nil, "common names allowed for authenticating proxies (default any signed by the CA)")
+	flags.StringSliceVar(&f.users, "requestheader-username-headers", nil, "request headers that carry the user name")
+	flags.StringSliceVar(&f.uids, "requestheader-uid-headers", nil, "request headers that carry the user's UID")
+	flags.StringSliceVar(&f.groups, "requestheader-group-headers", nil, "request headers that carry the user's groups")
+	flags.StringSliceVar(&f.extra, "requestheader-extra-headers-prefix", nil, "prefixes of request headers that carry extra user attributes")
 }
 
 func (f *frontProxyFlags) load() ([]byte, *authn.FrontProxy, error) {
@@ -88,37 +88,37 @@ var admissionPlugins = strings.Fields(`NamespaceLifecycle LimitRanger ServiceAcc
 func KubeAPIServerCommand() *cobra.Command {
 	listenerAccepted := slices.DeleteFunc(slices.Clone(servingAccepted), func(o others) bool { return o.names == maxStreamsFlag })
 	return component{
-		name: "kube-apiserver", short: "Run an API server alone, with upstream's flags",
+		name: "kube-apiserver", short: "Run a standalone API server with kube-apiserver's flags",
 		accepted: slices.Concat(listenerAccepted, []others{
-			{"features are at the defaults of the version that is served", "feature-gates emulated-version emulation-forward-compatible? min-compatibility-version runtime-config-emulation-forward-compatible?"},
+			{"feature gates use the defaults of the served Kubernetes version", "feature-gates emulated-version emulation-forward-compatible? min-compatibility-version runtime-config-emulation-forward-compatible?"},
 			{"the watch cache holds all resources and sizes itself", "watch-cache? watch-cache-sizes"},
-			{"what is stored is what upstream stores: protobuf, in etcd", "storage-backend storage-media-type storage-initialization-timeout"},
+			{"objects are always stored in etcd in upstream's format", "storage-backend storage-media-type storage-initialization-timeout"},
 			{"the server has no such endpoint", "contention-profiling? enable-logs-handler? debug-socket-path"},
-			{"metrics are served as they are", "allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version"},
-			{"the server is alive as long as its parts are", "livez-grace-period"},
-			{"collections are deleted one object after the other", "delete-collection-workers"},
-			{"garbage collection is served, whoever collects", "enable-garbage-collector?"},
+			{"the set of metrics is fixed", "allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version"},
+			{"/livez has no startup checks", "livez-grace-period"},
+			{"collections are deleted by 16 workers", "delete-collection-workers"},
+			{"deletion propagation policies are always honored", "enable-garbage-collector?"},
 			{"ServiceAccount tokens are always checked against the objects that they are bound to", "service-account-lookup?"},
 			{"kubelets are reached at their InternalIP first", "kubelet-preferred-address-types kubelet-timeout"},
 			{"extension API servers are reached at their endpoints", "enable-aggregator-routing?"},
-			{"leases of the store are shared by keys of the same minute", "lease-reuse-duration-seconds"},
-			{"the server's addresses are names enough", "external-hostname"},
-			{"the server passes nothing on to its peers: all serve the same version", "peer-ca-file"},
-			{"candidates elect among themselves", "coordinated-leadership-lease-duration coordinated-leadership-renew-deadline coordinated-leadership-retry-period"},
+			{"keys written in the same minute share an etcd lease", "lease-reuse-duration-seconds"},
+			{"external URLs use the advertised address", "external-hostname"},
+			{"requests are not proxied to peer API servers", "peer-ca-file"},
+			{"coordinated leader election is not used", "coordinated-leadership-lease-duration coordinated-leadership-renew-deadline coordinated-leadership-retry-period"},
 			{"it has no effect upstream either", "max-connection-bytes-per-sec"},
-			{"what failed is sent to the audit webhook again after --audit-webhook-initial-backoff", "audit-webhook-batch-initial-backoff"},
-			{"answers of webhooks are not asked for", "authentication-token-webhook-cache-ttl authentication-token-webhook-version authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl authorization-webhook-version"},
+			{"audit webhook retries use --audit-webhook-initial-backoff", "audit-webhook-batch-initial-backoff"},
+			{"authentication and authorization webhooks are not used", "authentication-token-webhook-cache-ttl authentication-token-webhook-version authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl authorization-webhook-version"},
 		}, storageAccepted),
 		refused: slices.Concat(servingRefused, []others{
-			{"tokens of other issuers are not verified", "authentication-config authentication-token-webhook-config-file oidc-ca-file oidc-client-id oidc-groups-claim oidc-groups-prefix oidc-issuer-url oidc-required-claim oidc-signing-algs oidc-username-claim oidc-username-prefix"},
-			{"Node and RBAC authorize", "authorization-config authorization-policy-file authorization-webhook-config-file"},
-			{"what is stored is not encrypted", "encryption-provider-config encryption-provider-config-automatic-reload?"},
+			{"OIDC and webhook authentication are not implemented", "authentication-config authentication-token-webhook-config-file oidc-ca-file oidc-client-id oidc-groups-claim oidc-groups-prefix oidc-issuer-url oidc-required-claim oidc-signing-algs oidc-username-claim oidc-username-prefix"},
+			{"only Node and RBAC authorization are implemented", "authorization-config authorization-policy-file authorization-webhook-config-file"},
+			{"encryption at rest is not implemented", "encryption-provider-config encryption-provider-config-automatic-reload?"},
 			{"admission plugins have their default configuration; enable webhooks and policies by API objects", "admission-control admission-control-config-file"},
 			{"the server connects directly", "egress-selector-config-file"},
-			{"browsers of other origins are not served", "cors-allowed-origins strict-transport-security-directives"},
-			{"the API is that of the version that is served", "runtime-config"},
+			{"CORS and HSTS headers are not implemented", "cors-allowed-origins strict-transport-security-directives"},
+			{"the set of served APIs is fixed", "runtime-config"},
 			{"node ports are 30000-32767 and the kubernetes Service has none", "service-node-port-range kubernetes-service-node-port"},
-			{"a key in a file signs tokens", "service-account-signing-endpoint"},
+			{"external token signers are not implemented", "service-account-signing-endpoint"},
 			{"traces are not exported", "tracing-config-file"},
 		}, storageRefused),
 		bind: func(flags *pflag.FlagSet) func(*cobra.Command, *slog.Logger) error {
@@ -143,30 +143,30 @@ func (f *apiServerFlags) bind(flags *pflag.FlagSet) {
 	f.limits.bind(flags)
 	f.audit = audit.NewOptions()
 	f.audit.AddFlags(flags)
-	flags.StringVar(&f.advertise, "advertise-address", "", "address that clients in the cluster are given; none: --bind-address, or this host's")
-	flags.StringVar(&f.clientCA, "client-ca-file", "", "CA of users' certificates")
+	flags.StringVar(&f.advertise, "advertise-address", "", "IP address advertised to the cluster (default --bind-address, or this host's address)")
+	flags.StringVar(&f.clientCA, "client-ca-file", "", "CA bundle that verifies client certificates")
 	flags.StringVar(&f.tokens, "token-auth-file", "", "CSV file of static tokens: token,user,uid[,\"group,group\"]")
-	flags.BoolVar(&f.anonymous, "anonymous-auth", true, "take requests without credentials as system:anonymous's")
+	flags.BoolVar(&f.anonymous, "anonymous-auth", true, "treat requests without credentials as system:anonymous")
 	flags.BoolVar(&f.bootstrapTokens, "enable-bootstrap-token-auth", false, "accept bootstrap tokens (Secrets in kube-system)")
-	flags.StringVar(&f.proxyCert, "proxy-client-cert-file", "", "certificate shown to extension API servers")
-	flags.StringVar(&f.proxyKey, "proxy-client-key-file", "", "its key")
-	flags.StringVar(&f.kubeletCert, "kubelet-client-certificate", "", "certificate shown to kubelets")
-	flags.StringVar(&f.kubeletKey, "kubelet-client-key", "", "its key")
-	flags.StringVar(&f.kubeletCA, "kubelet-certificate-authority", "", "CA of kubelets' serving certificates; none: they are not verified")
+	flags.StringVar(&f.proxyCert, "proxy-client-cert-file", "", "client certificate for extension API servers")
+	flags.StringVar(&f.proxyKey, "proxy-client-key-file", "", "private key for --proxy-client-cert-file")
+	flags.StringVar(&f.kubeletCert, "kubelet-client-certificate", "", "client certificate for kubelets")
+	flags.StringVar(&f.kubeletKey, "kubelet-client-key", "", "private key for --kubelet-client-certificate")
+	flags.StringVar(&f.kubeletCA, "kubelet-certificate-authority", "", "CA bundle that verifies kubelet serving certificates (default no verification)")
 	flags.StringVar(&f.tokenKey, "service-account-signing-key-file", "", "key that signs ServiceAccount tokens")
 	flags.StringArrayVar(&f.tokenKeys, "service-account-key-file", nil, "keys, public or private, that verify ServiceAccount tokens")
-	flags.StringArrayVar(&f.issuers, "service-account-issuer", nil, "issuer of ServiceAccount tokens; further ones are accepted")
-	flags.StringSliceVar(&f.audiences, "api-audiences", nil, "audiences of tokens for this server; none: the issuers")
-	flags.StringVar(&f.jwksURI, "service-account-jwks-uri", "", "where clients find the keys of ServiceAccount tokens; none: at this server")
-	flags.StringSliceVar(&f.serviceIPs, "service-cluster-ip-range", nil, "CIDR of cluster IPs, one a family")
-	flags.StringSliceVar(&f.authorization, "authorization-mode", []string{"Node", "RBAC"}, "Node,RBAC")
-	flags.StringSliceVar(&f.admit, "enable-admission-plugins", nil, "admission plugins; those that there are always run")
-	flags.StringSliceVar(&f.notAdmit, "disable-admission-plugins", nil, "admission plugins that must not run")
-	flags.BoolVar(&f.privileged, "allow-privileged", true, "privileged containers may be asked for; Pod Security decides")
-	flags.BoolVar(&f.profiling, "profiling", true, "serve profiles of the process below /debug/pprof/ to who may read it")
-	flags.IntVar(&f.inFlight, "max-requests-inflight", 400, "reads at a time")
-	flags.IntVar(&f.mutate, "max-mutating-requests-inflight", 200, "writes at a time")
-	flags.BoolVar(&f.fair, "enable-priority-and-fairness", true, "share reads and writes at a time, taken together, by FlowSchemas and priority levels")
+	flags.StringArrayVar(&f.issuers, "service-account-issuer", nil, "issuer of ServiceAccount tokens; repeat to accept additional issuers")
+	flags.StringSliceVar(&f.audiences, "api-audiences", nil, "token audiences that this server accepts (default the issuer)")
+	flags.StringVar(&f.jwksURI, "service-account-jwks-uri", "", "advertised URI of the ServiceAccount public keys (default this server)")
+	flags.StringSliceVar(&f.serviceIPs, "service-cluster-ip-range", nil, "CIDRs for Service cluster IPs, at most one per IP family")
+	flags.StringSliceVar(&f.authorization, "authorization-mode", []string{"Node", "RBAC"}, "authorization modes; only Node,RBAC is supported")
+	flags.StringSliceVar(&f.admit, "enable-admission-plugins", nil, "admission plugins to require; all supported plugins are always enabled")
+	flags.StringSliceVar(&f.notAdmit, "disable-admission-plugins", nil, "admission plugins that must be disabled; supported plugins cannot be")
+	flags.BoolVar(&f.privileged, "allow-privileged", true, "allow privileged containers, subject to Pod Security admission")
+	flags.BoolVar(&f.profiling, "profiling", true, "serve profiles at /debug/pprof/ to authorized users")
+	flags.IntVar(&f.inFlight, "max-requests-inflight", 400, "maximum concurrent read requests")
+	flags.IntVar(&f.mutate, "max-mutating-requests-inflight", 200, "maximum concurrent mutating requests")
+	flags.BoolVar(&f.fair, "enable-priority-and-fairness", true, "share the sum of both in-flight limits by API Priority and Fairness")
 }
 
 // config reads the files that the flags name.
@@ -190,7 +190,7 @@ func (f *apiServerFlags) config(flags *pflag.FlagSet, log *slog.Logger) (cluster
 		return none(err)
 	}
 	if c.Bind.Port() == 0 {
-		return none(fmt.Errorf("--secure-port=0: an API server must listen; give a port from 1 to 65535"))
+		return none(fmt.Errorf("--secure-port=0: an API server must listen; use a port from 1 to 65535"))
 	}
 	if c.Advertise, err = f.advertised(c.Bind.Addr()); err != nil {
 		return none(err)
@@ -229,7 +229,7 @@ func (f *apiServerFlags) config(flags *pflag.FlagSet, log *slog.Logger) (cluster
 		return none(err)
 	}
 	if first := c.ServiceCIDRs[0]; first.Addr().Is6() != c.Advertise.Is6() {
-		return none(fmt.Errorf("--service-cluster-ip-range=%s: the first range must be of the family of the advertised address %s; swap the ranges, or give --advertise-address", strings.Join(f.serviceIPs, ","), c.Advertise))
+		return none(fmt.Errorf("--service-cluster-ip-range=%s: the first range must have the same IP family as the advertised address %s; swap the ranges, or set --advertise-address", strings.Join(f.serviceIPs, ","), c.Advertise))
 	}
 	if c.Kubelets, err = f.kubelets(); err != nil {
 		return none(err)
@@ -256,12 +256,12 @@ func (f *apiServerFlags) refuse() error {
 	}
 	for _, p := range f.admit {
 		if !slices.Contains(admissionPlugins, p) {
-			return fmt.Errorf("--enable-admission-plugins=%s: there is no such plugin; there are %s", p, strings.Join(admissionPlugins, ", "))
+			return fmt.Errorf("--enable-admission-plugins=%s: unknown plugin (supported: %s)", p, strings.Join(admissionPlugins, ", "))
 		}
 	}
 	for _, p := range f.notAdmit {
 		if slices.Contains(admissionPlugins, p) {
-			return fmt.Errorf("--disable-admission-plugins=%s is not supported: the plugin always runs; leave it out", p)
+			return fmt.Errorf("--disable-admission-plugins=%s is not supported: the plugin is always enabled; remove it from the flag", p)
 		}
 	}
 	if f.inFlight < 0 || f.mutate < 0 {
@@ -277,7 +277,7 @@ func (f *apiServerFlags) advertised(bind netip.Addr) (netip.Addr, error) {
 	if f.advertise != "" {
 		a, err := netip.ParseAddr(f.advertise)
 		if err != nil {
-			return a, fmt.Errorf("--advertise-address=%s is no IP address", f.advertise)
+			return a, fmt.Errorf("--advertise-address=%s is not a valid IP address", f.advertise)
 		}
 		return a, nil
 	}
@@ -286,7 +286,7 @@ func (f *apiServerFlags) advertised(bind netip.Addr) (netip.Addr, error) {
 	}
 	a, err := cluster.HostAddress()
 	if err != nil {
-		return a, fmt.Errorf("%w; give --advertise-address", err)
+		return a, fmt.Errorf("%w; set --advertise-address", err)
 	}
 	return a, nil
 }

@@ -23,26 +23,26 @@ type storageFlags struct {
 
 // storageRefused are upstream's flags of the store that are not supported.
 var storageRefused = []others{
-	{"all resources are kept in one place", "etcd-servers-overrides"},
+	{"all resources are stored in one etcd cluster", "etcd-servers-overrides"},
 }
 
 // storageAccepted have nothing to say.
 var storageAccepted = []others{
-	{"the store is asked by each probe, for at most 5 s", "etcd-healthcheck-timeout etcd-readycheck-timeout"},
-	{"objects are counted as they come and go", "etcd-count-metric-poll-period etcd-db-metric-poll-interval"},
+	{"etcd health checks time out after 5 s", "etcd-healthcheck-timeout etcd-readycheck-timeout"},
+	{"etcd is not polled for metrics", "etcd-count-metric-poll-period etcd-db-metric-poll-interval"},
 }
 
 func (s *storageFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&s.dataDir, "etcd-data-dir", "", "directory of an etcd member that runs in this process, instead of --etcd-servers (skiff's own flag)")
+	flags.StringVar(&s.dataDir, "etcd-data-dir", "", "data directory of an embedded etcd, instead of --etcd-servers (specific to skiff)")
 	s.external.Bind(flags)
-	flags.DurationVar(&s.compact, "etcd-compaction-interval", 5*time.Minute, "how long history is kept at least; 0: others compact")
-	flags.DurationVar(&s.eventTTL, "event-ttl", time.Hour, "how long Events live after their last write")
+	flags.DurationVar(&s.compact, "etcd-compaction-interval", 5*time.Minute, "interval between etcd compactions; 0 disables them")
+	flags.DurationVar(&s.eventTTL, "event-ttl", time.Hour, "how long Events are retained after their last update")
 }
 
 func (s *storageFlags) config() (cluster.StoreConfig, error) {
 	c := cluster.StoreConfig{CompactInterval: s.compact, EventTTL: s.eventTTL}
 	if s.compact < 0 || s.eventTTL <= 0 {
-		return c, errors.New("--etcd-compaction-interval must not be below 0s, and --event-ttl not be 0s")
+		return c, errors.New("--etcd-compaction-interval must not be negative, and --event-ttl must be positive")
 	}
 	if s.compact == 0 {
 		c.CompactInterval = -1
@@ -53,7 +53,7 @@ func (s *storageFlags) config() (cluster.StoreConfig, error) {
 	}
 	switch {
 	case c.External != nil && s.dataDir != "":
-		return c, errors.New("--etcd-servers and --etcd-data-dir exclude each other: give one")
+		return c, errors.New("--etcd-servers and --etcd-data-dir are mutually exclusive; set only one")
 	case c.External != nil:
 		return c, nil
 	case s.dataDir == "":
@@ -76,11 +76,11 @@ type ExternalEtcd struct {
 const defaultPrefix = "/registry"
 
 func (x *ExternalEtcd) Bind(flags *pflag.FlagSet) {
-	flags.StringSliceVar(&x.e.Servers, "etcd-servers", nil, "URLs of the members of an etcd that runs elsewhere, or of kine")
-	flags.StringVar(&x.e.CAFile, "etcd-cafile", "", "CA of its certificates; none: the host's trusted roots")
-	flags.StringVar(&x.e.CertFile, "etcd-certfile", "", "certificate shown to it")
-	flags.StringVar(&x.e.KeyFile, "etcd-keyfile", "", "key of that certificate")
-	flags.StringVar(&x.e.Prefix, "etcd-prefix", defaultPrefix, "prefix of all keys there")
+	flags.StringSliceVar(&x.e.Servers, "etcd-servers", nil, "URLs of external etcd members, or of kine")
+	flags.StringVar(&x.e.CAFile, "etcd-cafile", "", "CA bundle for external etcd (default the host's trusted roots)")
+	flags.StringVar(&x.e.CertFile, "etcd-certfile", "", "client certificate for external etcd")
+	flags.StringVar(&x.e.KeyFile, "etcd-keyfile", "", "private key for --etcd-certfile")
+	flags.StringVar(&x.e.Prefix, "etcd-prefix", defaultPrefix, "prefix of all keys in external etcd")
 }
 
 // Config is nil when no such etcd was named.
@@ -91,7 +91,7 @@ func (x *ExternalEtcd) Config() (*cluster.ExternalEtcd, error) {
 	}
 	if len(e.Servers) == 0 {
 		if e.CAFile != "" || e.CertFile != "" || e.KeyFile != "" || e.Prefix != "" {
-			return nil, errors.New("--etcd-cafile, --etcd-certfile, --etcd-keyfile and --etcd-prefix belong to --etcd-servers, which is missing")
+			return nil, errors.New("--etcd-cafile, --etcd-certfile, --etcd-keyfile and --etcd-prefix require --etcd-servers")
 		}
 		return nil, nil
 	}
