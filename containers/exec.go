@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -20,9 +21,9 @@ import (
 	"github.com/skiff-k8s/skiff/containers/record"
 )
 
-// maxExecOutput is what ExecSync returns of each stream; CRI asks for the cap
-// (CVE-2022-1708).
-const maxExecOutput = 16 << 20
+// maxExecOutput is what ExecSync returns of both streams together; CRI asks for the cap
+// (CVE-2022-1708). The response must fit in the 16 MiB that kubelets accept.
+const maxExecOutput = 16<<20 - 1<<10
 
 func (r *Runtime) readSpec(id string) (*specs.Spec, error) {
 	b, err := os.ReadFile(filepath.Join(r.containerRun(id), "config.json"))
@@ -47,7 +48,7 @@ func (r *Runtime) writeSpec(id string, spec *specs.Spec) error {
 // ExecSync runs a command and returns what it printed.
 func (r *Runtime) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
 	stdout, stderr := &capped{max: maxExecOutput}, &capped{max: maxExecOutput}
-	timeout := time.Duration(req.GetTimeout()) * time.Second
+	timeout := time.Duration(min(max(req.GetTimeout(), 0), math.MaxInt32)) * time.Second
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -60,6 +61,9 @@ func (r *Runtime) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest)
 	if err != nil {
 		return nil, err
 	}
+	// Each stream may use half, and whatever the other leaves unused.
+	stdout.buf = stdout.buf[:min(len(stdout.buf), max(maxExecOutput/2, maxExecOutput-len(stderr.buf)))]
+	stderr.buf = stderr.buf[:min(len(stderr.buf), maxExecOutput-len(stdout.buf))]
 	return &runtimeapi.ExecSyncResponse{Stdout: stdout.buf, Stderr: stderr.buf, ExitCode: code}, nil
 }
 

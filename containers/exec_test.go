@@ -63,4 +63,7 @@ func TestExecSync(t *testing.T) {
 	if got, err := h.execSync(id, 60, "dd", "if=/dev/zero", "bs=1M", "count=20", "status=none"); err != nil || len(got.GetStdout()) != maxExecOutput {
 		t.Errorf("cap: %d bytes, %v", len(got.GetStdout()), err)
 	}
+	if got, err := h.execSync(id, 60, "sh", "-c", "head -c 12000000 /dev/zero; head -c 12000000 /dev/zero >&2"); err != nil || len(got.GetStdout())+len(got.GetStderr()) != maxExecOutput {
+		t.Errorf("cap of both streams: %d and %d bytes, %v", len(got.GetStdout()), len(got.GetStderr()), err)
+	}
 }

@@ -24,6 +24,8 @@ import (
 	"github.com/skiff-k8s/skiff/containers/container"
 	"github.com/skiff-k8s/skiff/containers/monitor"
 	"github.com/skiff-k8s/skiff/containers/sandbox"
+	"github.com/skiff-k8s/skiff/internal/httpguard"
+	"github.com/skiff-k8s/skiff/internal/upgrade"
 )
 
 const (
@@ -52,7 +54,7 @@ type pendingStream struct {
 
 func newStreamServer(r *Runtime) *streamServer {
 	s := &streamServer{r: r, pending: map[string]pendingStream{}}
-	s.server = &http.Server{Handler: s, ReadHeaderTimeout: streamCreation}
+	s.server = &http.Server{Handler: httpguard.Handler(nil, streamComponent, s), ReadTimeout: streamCreation, WriteTimeout: 2 * time.Minute}
 	return s
 }
 
@@ -85,7 +87,7 @@ func (s *streamServer) url(kind string, req any) (string, error) {
 		}
 	}
 	if len(s.pending) >= maxTokens {
-		return "", status.Errorf(codes.ResourceExhausted, "%d streams wait for their clients already", maxTokens)
+		return "", status.Errorf(codes.ResourceExhausted, "too many pending streams (limit %d)", maxTokens)
 	}
 	s.pending[token] = pendingStream{kind, req, now.Add(tokenLife)}
 	return s.base + "/" + kind + "/" + token, nil
@@ -109,13 +111,19 @@ func (s *streamServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if s.serveWebSocket(w, req, kind, pending) {
 		return
 	}
+	upgrade.Serve(w, req, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { s.serveStream(w, req, pending) }))
+}
+
+func (s *streamServer) serveStream(w http.ResponseWriter, req *http.Request, pending any) {
+	session := streamSession{server: s, connected: req.Context()}
 	switch x := pending.(type) {
 	case *runtimeapi.ExecRequest:
-		remotecommand.ServeExec(w, req, s, "", "", x.GetContainerId(), x.GetCmd(),
+		remotecommand.ServeExec(w, req, session, "", "", x.GetContainerId(), x.GetCmd(),
 			&remotecommand.Options{Stdin: x.GetStdin(), Stdout: x.GetStdout(), Stderr: x.GetStderr(), TTY: x.GetTty()},
 			streamIdle, streamCreation, remotecommand.SupportedStreamingProtocols)
 	case *runtimeapi.AttachRequest:
-		remotecommand.ServeAttach(w, req, s, "", "", x.GetContainerId(),
+		session.stdin = x.GetStdin()
+		remotecommand.ServeAttach(w, req, session, "", "", x.GetContainerId(),
 			&remotecommand.Options{Stdin: x.GetStdin(), Stdout: x.GetStdout(), Stderr: x.GetStderr(), TTY: x.GetTty()},
 			streamIdle, streamCreation, remotecommand.SupportedStreamingProtocols)
 	case *runtimeapi.PortForwardRequest:
@@ -124,7 +132,7 @@ func (s *streamServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		portforward.ServePortForward(w, req, s, x.GetPodSandboxId(), "", opts, streamIdle, streamCreation, portforward.SupportedProtocols)
+		portforward.ServePortForward(w, req, session, x.GetPodSandboxId(), "", opts, streamIdle, streamCreation, portforward.SupportedProtocols)
 	default:
 		http.NotFound(w, req)
 	}
@@ -202,6 +210,10 @@ func (s *streamServer) AttachContainer(ctx context.Context, _, _, id string, in 
 	if !c.cfg.GetStdin() {
 		in = nil
 	}
+	if !c.cfg.GetStdinOnce() || c.cfg.GetTty() {
+		// The container never sees the end of the input, so the end detaches the client instead.
+		return monitor.AttachUntilEOF(dir, in, writer(out), writer(errOut), ctx.Done())
+	}
 	return monitor.Attach(dir, in, writer(out), writer(errOut), ctx.Done())
 }
 
@@ -220,35 +232,7 @@ func (s *streamServer) PortForward(ctx context.Context, id, _ string, port int32
 		return fmt.Errorf("forward to port %d of pod %s: %w", port, sb.cfg.GetMetadata().GetName(), err)
 	}
 	defer func() { _ = conn.Close() }()
-	fromPod := make(chan error, 1)
-	go func() {
-		_, err := io.Copy(stream, conn)
-		fromPod <- err
-	}()
-	toPod := make(chan error, 1)
-	go func() {
-		_, err := io.Copy(conn, stream)
-		if t, ok := conn.(*net.TCPConn); ok {
-			_ = t.CloseWrite() // the client has said all; the pod may still answer
-		}
-		toPod <- err
-	}()
-	select {
-	case err := <-fromPod:
-		return err
-	case err := <-toPod:
-		if err != nil {
-			return err
-		}
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	select {
-	case err := <-fromPod:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return forward(ctx, stream, conn)
 }
 
 // dialIn connects to a port on localhost, IPv4 first, in a network namespace
@@ -335,7 +319,7 @@ func (r *Runtime) mustRun(id string) error {
 
 func validStreams(tty, in, out, errOut bool) error {
 	if tty && errOut {
-		return status.Error(codes.InvalidArgument, "tty and stderr: a terminal has one output")
+		return status.Error(codes.InvalidArgument, "tty and stderr cannot both be true")
 	}
 	if !in && !out && !errOut {
 		return status.Error(codes.InvalidArgument, "one of stdin, stdout and stderr must be set")

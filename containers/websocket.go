@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"net/url"
 
-	"k8s.io/apimachinery/pkg/util/proxy"
 	translate "k8s.io/apiserver/pkg/util/proxy"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	"k8s.io/streaming/pkg/httpstream/wsstream"
+
+	"github.com/skiff-k8s/skiff/internal/upgrade"
 )
 
 // serveWebSocket serves the WebSocket protocols of KEP-4006, which the library that serves SPDY
@@ -17,21 +18,19 @@ import (
 // the kubelet make it one of theirs. It returns false, and has answered nothing, when the client
 // speaks neither.
 func (s *streamServer) serveWebSocket(w http.ResponseWriter, req *http.Request, kind string, pending any) bool {
-	var handler func(u *url.URL) http.Handler
+	var serve func(upgrade.Backend)
 	switch x := pending.(type) {
 	case *runtimeapi.PortForwardRequest:
 		if !wsstream.IsWebSocketRequestWithTunnelingProtocol(req) {
 			return false
 		}
-		handler = func(u *url.URL) http.Handler {
-			return translate.NewTunnelingHandler(proxy.NewUpgradeAwareHandler(u, nil, false, true, streamResponder{}))
-		}
+		serve = func(b upgrade.Backend) { b.PortForward(w, req) }
 	case commandRequest:
 		if !wsstream.IsWebSocketRequestWithStreamCloseProtocol(req) {
 			return false
 		}
-		handler = func(u *url.URL) http.Handler {
-			return translate.NewStreamTranslatorHandler(u, nil, 0, translate.Options{
+		serve = func(b upgrade.Backend) {
+			b.Command(w, req, translate.Options{
 				Stdin: x.GetStdin(), Stdout: x.GetStdout(), Stderr: x.GetStderr(), Tty: x.GetTty(),
 			})
 		}
@@ -48,7 +47,7 @@ func (s *streamServer) serveWebSocket(w http.ResponseWriter, req *http.Request, 
 		http.Error(w, fmt.Sprintf("parse own streaming URL: %v", err), http.StatusInternalServerError)
 		return true
 	}
-	handler(u).ServeHTTP(w, req)
+	serve(upgrade.Backend{URL: u, Responder: streamResponder{}})
 	return true
 }
 

@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"sync"
 	"syscall"
 	"time"
 
@@ -61,7 +62,7 @@ func (e *StartError) Error() string { return e.Reason }
 
 // Run runs the process to its end and returns its exit code. When ctx ends
 // first, the process and all it started are killed and ctx's error is returned.
-func (e Exec) Run(ctx context.Context) (int32, error) {
+func (e Exec) Run(ctx context.Context) (code int32, err error) {
 	control, theirs, err := socketPair("control")
 	if err != nil {
 		return 0, err
@@ -70,7 +71,6 @@ func (e Exec) Run(ctx context.Context) (int32, error) {
 	cmd := exec.Command(e.Launcher, "exec", e.StateRoot, e.ID)
 	cmd.Env = []string{"GOGC=off", "GOMAXPROCS=2"}
 	cmd.Dir = "/"
-	cmd.WaitDelay = drain
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.ExtraFiles = []*os.File{theirs}
 	var console *os.File
@@ -84,7 +84,21 @@ func (e Exec) Run(ctx context.Context) (int32, error) {
 		defer func() { _ = consoleTheirs.Close() }()
 		cmd.ExtraFiles = append(cmd.ExtraFiles, consoleTheirs)
 	} else {
-		cmd.Stdout, cmd.Stderr = e.Stdout, e.Stderr
+		var outputs []*output
+		var writing sync.Mutex // Stdout and Stderr may be one writer
+		defer func() {
+			if ferr := finishOutputs(outputs...); err == nil {
+				err = ferr
+			}
+		}()
+		for stream, to := range map[*io.Writer]io.Writer{&cmd.Stdout: e.Stdout, &cmd.Stderr: e.Stderr} {
+			r, w, err := os.Pipe()
+			if err != nil {
+				return 0, errors.Join(err, theirs.Close())
+			}
+			defer func() { _ = w.Close() }()
+			*stream, outputs = w, append(outputs, copyOutput(to, r, &writing))
+		}
 		if e.Stdin != nil {
 			if stdin, err = cmd.StdinPipe(); err != nil {
 				return 0, errors.Join(err, theirs.Close())
@@ -102,14 +116,15 @@ func (e Exec) Run(ctx context.Context) (int32, error) {
 		go func() {
 			_, _ = io.Copy(stdin, e.Stdin) // ends with the client's stream or the process
 			_ = stdin.Close()
+			_, _ = io.Copy(io.Discard, e.Stdin) // unread input would block the client's connection
 		}()
 	}
-	code, err := e.converse(ctx, control, console)
+	code, err = e.converse(ctx, control, console)
 	if err != nil {
 		_ = control.Close() // tells the launcher to kill what it started
 	}
-	werr := cmd.Wait() // and for the output to be copied
-	if err == nil && werr != nil && !errors.Is(werr, exec.ErrWaitDelay) {
+	werr := cmd.Wait()
+	if err == nil && werr != nil {
 		err = fmt.Errorf("launcher: %w", werr)
 	}
 	return code, err
@@ -155,16 +170,15 @@ func (e Exec) converse(ctx context.Context, control net.Conn, console *os.File) 
 	if m.Error != "" {
 		return 0, &StartError{m.Error}
 	}
-	terminalDone := make(chan struct{})
+	var terminal []*output
 	if console != nil {
 		tty, err := receiveFile(console)
 		if err != nil {
 			return failed("receive terminal", err)
 		}
 		defer func() { _ = tty.Close() }()
-		go e.serveTerminal(tty, done, terminalDone)
-	} else {
-		close(terminalDone)
+		e.serveTerminal(tty, done)
+		terminal = append(terminal, copyOutput(e.Stdout, tty, new(sync.Mutex)))
 	}
 	for m.Exit == nil {
 		if m, err = next(); err != nil {
@@ -174,16 +188,11 @@ func (e Exec) converse(ctx context.Context, control net.Conn, console *os.File) 
 			return 0, errors.New(m.Error)
 		}
 	}
-	select {
-	case <-terminalDone:
-	case <-time.After(drain):
-	}
-	return *m.Exit, nil
+	return *m.Exit, finishOutputs(terminal...)
 }
 
-// serveTerminal copies both ways until the terminal hangs up.
-func (e Exec) serveTerminal(tty *os.File, done <-chan struct{}, finished chan<- struct{}) {
-	defer close(finished)
+// serveTerminal passes input and sizes to the terminal.
+func (e Exec) serveTerminal(tty *os.File, done <-chan struct{}) {
 	if e.Stdin != nil {
 		go func() { _, _ = io.Copy(tty, e.Stdin) }()
 	}
@@ -202,11 +211,6 @@ func (e Exec) serveTerminal(tty *os.File, done <-chan struct{}, finished chan<- 
 			}
 		}()
 	}
-	out := e.Stdout
-	if out == nil {
-		out = io.Discard
-	}
-	_, _ = io.Copy(out, tty) // EIO once nobody has it open
 }
 
 // setSize does not use Fd: the terminal may be closed meanwhile, and its number be another file's.
@@ -223,7 +227,7 @@ func setSize(tty *os.File, s Size) {
 func socketFiles(name string) (ours, theirs *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make %s socket: %w", name, err)
+		return nil, nil, fmt.Errorf("create %s socket: %w", name, err)
 	}
 	return os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name), nil
 }
@@ -236,7 +240,7 @@ func socketPair(name string) (net.Conn, *os.File, error) {
 	c, err := net.FileConn(ours)
 	_ = ours.Close() // FileConn has its own copy
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("make %s socket: %w", name, err), theirs.Close())
+		return nil, nil, errors.Join(fmt.Errorf("create %s socket: %w", name, err), theirs.Close())
 	}
 	return c, theirs, nil
 }
@@ -253,14 +257,14 @@ func receiveFile(sock *os.File) (*os.File, error) {
 		return nil, err
 	}
 	if len(msgs) != 1 {
-		return nil, errors.New("no descriptor came")
+		return nil, errors.New("no file descriptor received")
 	}
 	fds, err := unix.ParseUnixRights(&msgs[0])
 	if err != nil {
 		return nil, err
 	}
 	if len(fds) != 1 {
-		return nil, fmt.Errorf("%d descriptors came", len(fds))
+		return nil, fmt.Errorf("received %d file descriptors, expected 1", len(fds))
 	}
 	if err := unix.SetNonblock(fds[0], true); err != nil {
 		return nil, errors.Join(err, unix.Close(fds[0]))

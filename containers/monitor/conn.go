@@ -38,6 +38,9 @@ const chunk = 16384 // largest payload
 // dialPatience is how long a monitor may be too busy to take a connection.
 const dialPatience = 10 * time.Second
 
+// callTimeout is how long a monitor may take to acknowledge a request.
+const callTimeout = time.Minute
+
 // ErrGone says that there is no monitor to speak to any more.
 var ErrGone = errors.New("the container's monitor is gone")
 
@@ -91,10 +94,12 @@ func gone(err error) error {
 }
 
 // call makes a request that is acknowledged. Only for connections that are
-// neither attached nor watching.
+// not attached.
 func (m *Conn) call(kind byte, payload []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	_ = m.c.SetDeadline(time.Now().Add(callTimeout)) // a closed connection fails below
+	defer func() { _ = m.c.SetDeadline(time.Time{}) }()
 	if err := m.send(kind, payload); err != nil {
 		return err
 	}
@@ -103,7 +108,7 @@ func (m *Conn) call(kind byte, payload []byte) error {
 	if err != nil {
 		return gone(err)
 	}
-	if n == 0 {
+	if n == 0 || buf[0] == rspExit {
 		return ErrGone
 	}
 	if n < 5 || buf[0] != rspAck {
@@ -151,18 +156,23 @@ func Subscribe(dir string) (*Watch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.send(reqStatus, nil); err != nil {
-		return nil, errors.Join(err, c.Close())
+	return c.subscribe()
+}
+
+// subscribe closes the connection if it fails.
+func (m *Conn) subscribe() (*Watch, error) {
+	if err := m.send(reqStatus, nil); err != nil {
+		return nil, errors.Join(err, m.Close())
 	}
 	var buf [chunk + 1]byte
-	n, err := c.c.Read(buf[:])
+	n, err := m.c.Read(buf[:])
 	if err != nil || n == 0 {
-		return nil, errors.Join(ErrGone, c.Close())
+		return nil, errors.Join(ErrGone, m.Close())
 	}
 	if n < 9 || buf[0] != rspStatus {
-		return nil, errors.Join(fmt.Errorf("monitor: unexpected answer %q", buf[:n]), c.Close())
+		return nil, errors.Join(fmt.Errorf("monitor: unexpected answer %q", buf[:n]), m.Close())
 	}
-	return &Watch{c: c, PID: int(int32(binary.NativeEndian.Uint32(buf[5:])))}, nil
+	return &Watch{c: m, PID: int(int32(binary.NativeEndian.Uint32(buf[5:])))}, nil
 }
 
 // Wait blocks until the container has exited and its output is in the log, or
@@ -191,56 +201,6 @@ func (w *Watch) Wait() (*Exit, error) {
 
 // Close gives the subscription up.
 func (w *Watch) Close() error { return w.c.Close() }
-
-// Attach copies the container's output to out and errOut (nil for unwanted)
-// and in to its input until the container ends, in has ended and nothing else
-// is wanted, or the connection is closed. closed is closed by the caller to end it.
-func Attach(dir string, in io.Reader, out, errOut io.Writer, closed <-chan struct{}) error {
-	c, err := Dial(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }()
-	if err := c.call(reqAttach, nil); err != nil {
-		return err
-	}
-	ended := make(chan struct{})
-	defer close(ended)
-	go func() {
-		select {
-		case <-closed:
-			_ = c.Close()
-		case <-ended:
-		}
-	}()
-	if in != nil {
-		// Ends when the caller's stream ends; the caller closes it.
-		go c.feed(in)
-	}
-	buf := make([]byte, chunk+1)
-	for {
-		n, err := c.c.Read(buf)
-		if n == 0 || err != nil {
-			if err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, unix.ECONNRESET) {
-				return nil
-			}
-			return fmt.Errorf("attach: %w", err)
-		}
-		var w io.Writer
-		switch buf[0] {
-		case rspStdout:
-			w = out
-		case rspStderr:
-			w = errOut
-		}
-		if w == nil {
-			continue
-		}
-		if _, err := w.Write(buf[1:n]); err != nil {
-			return fmt.Errorf("attach: %w", err)
-		}
-	}
-}
 
 func (m *Conn) feed(in io.Reader) {
 	buf := make([]byte, chunk)

@@ -120,7 +120,7 @@ func Start(cfg Config) (pid int, err error) {
 		Error string `json:"error"`
 	}
 	if err := json.Unmarshal(line, &m); err != nil {
-		return 0, fmt.Errorf("the monitor ended before the container ran, saying %q", line)
+		return 0, fmt.Errorf("the monitor exited before the container started: %q", line)
 	}
 	if m.Error != "" {
 		return 0, errors.New(m.Error)
@@ -172,7 +172,7 @@ func awaitEnd(pidfd int) error {
 			continue
 		}
 		if err == nil && n == 0 {
-			return errors.New("it does not die")
+			return errors.New("timed out waiting for it to exit")
 		}
 		return err
 	}

@@ -26,6 +26,19 @@ type fixture struct {
 	pid int
 }
 
+// extract skips only where the monitor is not built.
+func extract(t *testing.T, dir string) string {
+	t.Helper()
+	if _, err := os.Stat("../oci/bin/monitor.gz"); errors.Is(err, os.ErrNotExist) {
+		t.Skip("the monitor is not built; run make -f containers/build.mk embedded")
+	}
+	program, err := oci.Monitor.Extract(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return program
+}
+
 func start(t *testing.T, script string, change func(*Config)) *fixture {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "skiff-monitor-")
@@ -33,10 +46,7 @@ func start(t *testing.T, script string, change func(*Config)) *fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	program, err := oci.Monitor.Extract(dir)
-	if err != nil {
-		t.Skipf("needs the monitor: %v", err)
-	}
+	program := extract(t, dir)
 	f := &fixture{t: t, cfg: Config{
 		Program: program, Dir: dir, ExitFile: filepath.Join(dir, "exit.json"), LogFile: filepath.Join(dir, "log"),
 		Launcher: []string{"/bin/sh", "-c", `exec 4<&0; (exec 3>&-; ` + script + `) <&4 & echo "{\"pid\":$!}" >&3`},
@@ -132,15 +142,12 @@ func TestOOMCounts(t *testing.T) {
 func TestLauncherFails(t *testing.T) {
 	for script, want := range map[string]string{
 		`echo '{"error":"no such thing"}' >&3`: "no such thing",
-		"exit 3":                               "without a word",
+		"exit 3":                               "without a result",
 		"echo nonsense >&3":                    "nonsense",
 	} {
 		f := &fixture{t: t}
 		dir := t.TempDir()
-		program, err := oci.Monitor.Extract(dir)
-		if err != nil {
-			t.Skipf("needs the monitor: %v", err)
-		}
+		program := extract(t, dir)
 		f.cfg = Config{Program: program, Dir: dir, ExitFile: filepath.Join(dir, "exit"), Launcher: []string{"/bin/sh", "-c", script}}
 		if _, err := Start(f.cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v", script, err)
@@ -279,27 +286,11 @@ func TestStdinStaysOpenBetweenClients(t *testing.T) {
 
 // A client that does not read is cut off; the container goes on.
 func TestStalledClientIsCutOff(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the monitor's patience")
-	}
-	f := start(t, "seq 1 300000; echo done", nil)
-	c, err := Dial(f.cfg.Dir)
-	if errors.Is(err, ErrGone) {
-		t.Skip("over already")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	if err := c.call(reqAttach, nil); err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	if e := f.wait(); e.Code != 0 {
-		t.Errorf("got %+v", e)
-	}
-	if took := time.Since(began); took > time.Minute {
-		t.Errorf("it was held up for %s", took)
+	f := start(t, "read go; seq 1 300000; echo done", func(c *Config) { c.Stdin = true })
+	out := &pacedWriter{first: func() { f.wait() }}
+	a := attachment{in: strings.NewReader("\n"), out: out, stall: time.Millisecond}
+	if err := a.run(f.cfg.Dir, nil); !errors.Is(err, errCutOff) {
+		t.Errorf("after %d bytes: %v, want a report of the lost output", out.n, err)
 	}
 	if got := f.lines(); got[len(got)-1] != "stdout F done" {
 		t.Errorf("the log ends with %q", got[len(got)-1])

@@ -67,6 +67,16 @@ static bool pump(struct stream *s)
 	return false;
 }
 
+/* Takes what is waiting in a stream that a surviving process still holds open. */
+static void finish(struct stream *s)
+{
+	struct pollfd p = { .fd = s->fd, .events = POLLIN };
+
+	for (int i = 0; i < MAX_PIPE / CHUNK && poll(&p, 1, 0) > 0 && pump(s); i++)
+		;
+	log_finish(s);
+}
+
 static void add(struct pollfd *p, size_t *n, int fd, short events)
 {
 	p[*n].fd = fd;
@@ -95,6 +105,7 @@ static void loop(int sigfd)
 	enum { SIGNALS, LISTEN, OUT, ERR, IN, CLIENTS };
 	struct pollfd p[CLIENTS + MAX_CLIENTS];
 	struct signalfd_siginfo si;
+	struct stream *last = &err;
 	int64_t deadline = 0;
 	char text[256];
 	size_t text_len = 0;
@@ -104,18 +115,14 @@ static void loop(int sigfd)
 		bool stalled = serve_stalled();
 		size_t n = 0;
 
-		if (deadline && !S.exited && ((out.fd < 0 && err.fd < 0) || now_ms() >= deadline)) {
+		if (deadline && ((out.fd < 0 && err.fd < 0) || now_ms() >= deadline)) {
 			/* All output is in the log: whoever sees the exit sees it too. */
-			log_finish(&out);
-			log_finish(&err);
+			finish(&out);
+			finish(&err);
 			write_file(S.opt->exit, text, text_len, true);
 			serve_exit(text, text_len);
-			S.exited = true;
-			deadline = now_ms() + DRAIN_MS;
-			continue;
-		}
-		if (S.exited && (!stalled || now_ms() >= deadline))
 			return;
+		}
 		add(p, &n, sigfd, POLLIN);
 		add(p, &n, serve_room() ? S.listen_fd : -1, POLLIN);
 		add(p, &n, stalled ? -1 : out.fd, POLLIN);
@@ -127,12 +134,14 @@ static void loop(int sigfd)
 		if (p[SIGNALS].revents && read(sigfd, &si, sizeof si) > 0 && S.init && reap(&status)) {
 			text_len = exit_text(text, sizeof text, status, oom_killed(S.opt->oom));
 			S.init = 0;
+			serve_finish();
 			deadline = now_ms() + DRAIN_MS;
 		}
-		if (p[OUT].revents)
-			pump(&out);
-		if (p[ERR].revents)
-			pump(&err);
+		/* One stream at a time, in turns: a client can have only one packet pending. */
+		if (p[OUT].revents && (last == &err || !p[ERR].revents))
+			pump(last = &out);
+		else if (p[ERR].revents)
+			pump(last = &err);
 		if (p[IN].revents)
 			input_flush();
 		if (p[LISTEN].revents)

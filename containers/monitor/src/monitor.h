@@ -26,14 +26,15 @@
 #define MAX_CLIENTS 24	  /* connections at a time; more have to wait */
 #define MAX_ATTACHED 16	  /* of them attached; more are refused */
 #define DRAIN_MS 1000	  /* how long output may follow the exit of init */
-#define STALL_MS 10000	  /* how long a client may refuse to read */
+#define STALL_MS 10000	  /* how long a client may refuse to read, unless it says otherwise */
+#define MAX_PIPE (1 << 20) /* most output that waits in one pipe at the exit */
 
 /* From the runtime. */
 enum {
 	REQ_STATUS = 'S',  /* subscribe: answered by RSP_STATUS, later RSP_EXIT */
 	REQ_KILL = 'K',	   /* int32 signal, for the container's init */
 	REQ_REOPEN = 'R',  /* open the log file anew */
-	REQ_ATTACH = 'A',  /* from now on copy output to this connection */
+	REQ_ATTACH = 'A',  /* from now on copy output to this connection; optional int32 for STALL_MS */
 	REQ_STDIN = 'I',   /* bytes for the container's standard input */
 	REQ_CLOSE = 'C',   /* the client's input has ended */
 	REQ_RESIZE = 'W',  /* uint16 rows, uint16 columns */
@@ -75,6 +76,7 @@ bool serve_room(void);
 void serve_accept(void);
 bool serve_stalled(void); /* some client has not taken what it was sent */
 void serve_output(uint8_t type, const char *data, size_t n);
+void serve_finish(void); /* from now on, never wait for a client */
 void serve_exit(const char *text, size_t n);
 size_t serve_poll(struct pollfd *p);
 void serve_ready(const struct pollfd *p, size_t n);
@@ -119,7 +121,6 @@ extern struct state {
 	char in[CHUNK];	    /* input that the container has not taken yet */
 	size_t in_len;
 	bool in_close;	    /* close the input once in[] is empty */
-	bool exited;	    /* the exit has been told */
 } S;
 
 #endif

@@ -11,6 +11,7 @@
 static struct client {
 	int fd; /* -1: free */
 	bool attached, status, input;
+	int32_t stall_ms;
 	int64_t stalled_since;
 	size_t pending; /* bytes of its packet that the client has not taken yet */
 } clients[MAX_CLIENTS];
@@ -18,6 +19,8 @@ static struct client {
 /* Apart from the clients: only what a client leaves pending takes memory. There is a monitor
  * for every container. */
 static char packets[MAX_CLIENTS][1 + CHUNK];
+
+static bool finishing;
 
 static char *packet_of(const struct client *c)
 {
@@ -64,6 +67,7 @@ void serve_accept(void)
 		return;
 	c->fd = accept4(S.listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	c->attached = c->status = c->input = false;
+	c->stall_ms = STALL_MS;
 	c->pending = 0;
 }
 
@@ -94,11 +98,15 @@ static void send_packet(struct client *c, uint8_t type, const char *data, size_t
 	struct iovec iov[2] = { { &type, 1 }, { (void *)data, n } };
 	struct msghdr m = { .msg_iov = iov, .msg_iovlen = 2 };
 
-	if (c->fd < 0 || c->pending)
+	if (c->fd < 0)
 		return;
+	if (c->pending) {
+		drop(c); /* a client notices the end of its connection, but not a gap */
+		return;
+	}
 	if (sendmsg(c->fd, &m, MSG_NOSIGNAL) >= 0)
 		return;
-	if (errno == EAGAIN || errno == ENOBUFS || errno == EINTR) {
+	if (!finishing && (errno == EAGAIN || errno == ENOBUFS || errno == EINTR)) {
 		packet_of(c)[0] = (char)type;
 		memcpy(packet_of(c) + 1, data, n);
 		c->pending = n + 1;
@@ -118,7 +126,7 @@ bool serve_stalled(void)
 
 		if (c->fd < 0 || !c->pending)
 			continue;
-		if (now - c->stalled_since > STALL_MS)
+		if (now - c->stalled_since > c->stall_ms)
 			drop(c);
 		else
 			any = true;
@@ -131,6 +139,26 @@ void serve_output(uint8_t type, const char *data, size_t n)
 	for (int i = 0; i < MAX_CLIENTS; i++)
 		if (clients[i].fd >= 0 && clients[i].attached)
 			send_packet(&clients[i], type, data, n);
+}
+
+/* A slow client must not delay the report of the exit. Its socket gets room for the
+ * remaining output, which stays readable after the monitor is gone. */
+void serve_finish(void)
+{
+	const int room = 3 * MAX_PIPE;
+
+	finishing = true;
+	for (int i = 0; i < MAX_CLIENTS; i++) {
+		struct client *c = &clients[i];
+
+		if (c->fd < 0)
+			continue;
+		if (setsockopt(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof room) < 0)
+			setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof room);
+		if (c->pending && send(c->fd, packet_of(c), c->pending, MSG_NOSIGNAL) < 0)
+			drop(c);
+		c->pending = 0;
+	}
 }
 
 void serve_exit(const char *text, size_t n)
@@ -188,6 +216,8 @@ static void handle(struct client *c, const char *m, size_t n)
 			ack(c, EBUSY);
 			return;
 		}
+		if (len == sizeof c->stall_ms)
+			memcpy(&c->stall_ms, arg, len);
 		c->attached = true;
 		ack(c, 0);
 		return;

@@ -167,7 +167,7 @@ pid_t start_container(struct stream *out, struct stream *err, int report_fd)
 	while (waitpid(launcher, &status, 0) < 0 && errno == EINTR)
 		;
 	if (len == 0) {
-		fail(report_fd, "the launcher ended without a word, wait status", status);
+		fail(report_fd, "the launcher exited without a result, wait status", status);
 		return 0;
 	}
 	init = pid_in(message);
