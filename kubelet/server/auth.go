@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -36,6 +37,7 @@ type auth struct {
 	client kubernetes.Interface
 	node   string
 	log    *slog.Logger
+	opts   Options
 
 	mu     sync.Mutex
 	tokens map[string]cached[*user] // by hash
@@ -48,7 +50,7 @@ type cached[T any] struct {
 }
 
 func newAuth(cfg Config) *auth {
-	return &auth{client: cfg.Client, node: cfg.NodeName, log: cfg.Logger, tokens: map[string]cached[*user]{}, access: map[string]cached[bool]{}}
+	return &auth{client: cfg.Client, node: cfg.NodeName, log: cfg.Logger, opts: cfg.Options, tokens: map[string]cached[*user]{}, access: map[string]cached[bool]{}}
 }
 
 // allow answers the request itself when it is refused.
@@ -80,6 +82,9 @@ func (a *auth) allow(w http.ResponseWriter, r *http.Request) bool {
 func (a *auth) authenticate(r *http.Request) (*user, error) {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		c := r.TLS.VerifiedChains[0][0]
+		if c.Subject.CommonName == "" || time.Now().After(c.NotAfter) { // a connection can outlive its certificate
+			return nil, nil
+		}
 		return &user{name: c.Subject.CommonName, groups: append(append([]string(nil), c.Subject.Organization...), "system:authenticated")}, nil
 	}
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -107,7 +112,7 @@ func (a *auth) authenticate(r *http.Request) (*user, error) {
 			u.extra[k] = v
 		}
 	}
-	put(&a.mu, a.tokens, key, u, tokenTTL)
+	put(&a.mu, a.tokens, key, u, cmp.Or(a.opts.TokenCacheTTL, tokenTTL))
 	return u, nil
 }
 
@@ -120,7 +125,8 @@ func (a *auth) authorize(ctx context.Context, u *user, verb, sub string) (bool, 
 	if a.client == nil {
 		return true, nil
 	}
-	key := strings.Join(append([]string{u.name, u.uid, verb, sub}, u.groups...), "\x00") + fmt.Sprint(u.extra)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %q %q", u.name, u.uid, verb, sub, u.groups, u.extra))
+	key := string(sum[:])
 	a.mu.Lock()
 	c, hit := a.access[key]
 	a.mu.Unlock()
@@ -143,9 +149,9 @@ func (a *auth) authorize(ctx context.Context, u *user, verb, sub string) (bool, 
 	if err != nil {
 		return false, fmt.Errorf("review access: %w", err)
 	}
-	ttl := deniedTTL
+	ttl := cmp.Or(a.opts.UnauthorizedCacheTTL, deniedTTL)
 	if resp.Status.Allowed {
-		ttl = allowedTTL
+		ttl = cmp.Or(a.opts.AuthorizedCacheTTL, allowedTTL)
 	}
 	put(&a.mu, a.access, key, resp.Status.Allowed, ttl)
 	return resp.Status.Allowed, nil

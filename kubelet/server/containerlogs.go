@@ -2,14 +2,19 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -48,6 +53,9 @@ func (s *Server) containerLogs(w http.ResponseWriter, r *http.Request, parts []s
 	}
 	o.Running = func(ctx context.Context) (bool, error) {
 		st, err := s.cfg.CRI.Runtime.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
+		if status.Code(err) == codes.NotFound {
+			return false, nil
+		}
 		if err != nil {
 			return false, err
 		}
@@ -56,7 +64,7 @@ func (s *Server) containerLogs(w http.ResponseWriter, r *http.Request, parts []s
 	out := &flusher{w: w, f: http.NewResponseController(w)}
 	w.Header().Set("Content-Type", "text/plain")
 	w.WriteHeader(http.StatusOK)
-	_ = out.f.Flush() // the client sees that logs will come, even if none do yet
+	_, _ = out.Write(nil) // the client sees that logs will come, even if none do yet
 	var stdout, stderr io.Writer = out, out
 	switch stream {
 	case "Stdout":
@@ -64,9 +72,14 @@ func (s *Server) containerLogs(w http.ResponseWriter, r *http.Request, parts []s
 	case "Stderr":
 		stdout = nil
 	}
-	if err := logs.Read(r.Context(), st.Status.LogPath, o, stdout, stderr); err != nil {
+	err = logs.Read(r.Context(), st.Status.LogPath, o, stdout, stderr)
+	if err != nil {
 		s.cfg.Logger.Debug("read container log", "error", err)
 		fmt.Fprintf(out, "failed to read container log: %v\n", err)
+	}
+	// A response that ends normally is a complete log. A removed log is reported in the text, as upstream.
+	if r.Context().Err() != nil || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		panic(http.ErrAbortHandler)
 	}
 }
 
@@ -84,6 +97,9 @@ type flusher struct {
 }
 
 func (f *flusher) Write(p []byte) (int, error) {
+	// Only a blocked write times out: a log may be quiet for any length of time.
+	_ = f.f.SetWriteDeadline(time.Now().Add(longResponseTimeout))
+	defer func() { _ = f.f.SetWriteDeadline(time.Time{}) }()
 	n, err := f.w.Write(p)
 	if err == nil {
 		err = f.f.Flush()
@@ -127,7 +143,7 @@ func logOptions(q url.Values, now time.Time) (o logs.Options, stream string, pre
 		o.Tail = number("tail")
 	}
 	if n := number("sinceSeconds"); n != nil {
-		o.Since = now.Add(-time.Duration(*n) * time.Second)
+		o.Since = now.Add(-time.Duration(min(*n, math.MaxInt64/int64(time.Second))) * time.Second)
 	}
 	if v := q.Get("sinceTime"); v != "" && err == nil {
 		if o.Since, err = time.Parse(time.RFC3339, v); err != nil {

@@ -4,6 +4,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -24,6 +25,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/skiff-k8s/skiff/component/profiling"
+	"github.com/skiff-k8s/skiff/internal/httpguard"
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 )
 
@@ -78,6 +81,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Addr == "" && cfg.Listener == nil {
 		return nil, fmt.Errorf("kubelet server: an address to listen on is required")
 	}
+	cfg.LogDir = cmp.Or(cfg.Options.SystemLogDir, cfg.LogDir)
 	return &Server{cfg: cfg, auth: newAuth(cfg), addr: make(chan net.Addr, 1)}, nil
 }
 
@@ -93,17 +97,22 @@ func (s *Server) Run(ctx context.Context) error {
 			return fmt.Errorf("listen for the kubelet's API: %w", err)
 		}
 	}
-	s.addr <- l.Addr()
-	tlsConfig := &tls.Config{
-		MinVersion: tls.VersionTLS12, GetCertificate: s.cfg.GetCertificate, NextProtos: []string{"h2", "http/1.1"},
-		ClientCAs: s.cfg.ClientCA,
+	if s.cfg.Options.ReadOnlyPort != 0 {
+		readOnly, err := s.serveReadOnly(l.Addr())
+		if err != nil {
+			return errors.Join(err, l.Close())
+		}
+		defer readOnly.Close()
 	}
+	s.addr <- l.Addr()
+	tlsConfig := s.cfg.Options.tlsConfig()
+	tlsConfig.GetCertificate, tlsConfig.ClientCAs = s.cfg.GetCertificate, s.cfg.ClientCA
 	if s.cfg.ClientCA != nil {
 		tlsConfig.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	srv := &http.Server{
-		Handler: s.Handler(), TLSConfig: tlsConfig, BaseContext: func(net.Listener) context.Context { return ctx },
-		ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 90 * time.Second,
+		Handler: s.Handler(), BaseContext: func(net.Listener) context.Context { return ctx },
+		ReadTimeout: 30 * time.Second, IdleTimeout: 90 * time.Second,
 		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	var wg sync.WaitGroup
@@ -113,7 +122,8 @@ func (s *Server) Run(ctx context.Context) error {
 		<-ctx.Done()
 		srv.Close()
 	}()
-	err := srv.ServeTLS(l, "", "")
+	// ServeTLS would reject cipher suite lists without AES-128.
+	err := srv.Serve(tls.NewListener(l, tlsConfig))
 	if errors.Is(err, http.ErrServerClosed) {
 		err = nil
 	}
@@ -128,12 +138,24 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Handler is the API with its authentication and authorization.
 func (s *Server) Handler() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return httpguard.Handler(s.cfg.Logger, "kubelet server", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		control := http.NewResponseController(w)
+		_ = control.SetWriteDeadline(time.Now().Add(responseTimeout)) // a closed connection fails at the next write
 		if !s.auth.allow(w, r) {
 			return
 		}
+		p, ok := s.admit(w, r)
+		if !ok {
+			return
+		}
+		if p.timeout > 0 {
+			ctx, cancel := context.WithTimeout(r.Context(), p.timeout)
+			defer cancel()
+			r = r.WithContext(ctx)
+			_ = control.SetWriteDeadline(time.Now().Add(p.timeout))
+		}
 		s.route(w, r)
-	})
+	}))
 }
 
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
@@ -230,11 +252,14 @@ func (s *Server) stats(w http.ResponseWriter, r *http.Request, p string) {
 func (s *Server) metrics(w http.ResponseWriter, r *http.Request, p string) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	if p != "/metrics/resource" || s.cfg.Metrics == nil {
-		if p == "/metrics" && s.cfg.Own != nil {
-			_, _ = w.Write(s.cfg.Own())
+		if p == "/metrics" {
+			if s.cfg.Own != nil {
+				_, _ = w.Write(s.cfg.Own())
+			}
+			_ = panics.WriteMetrics(w)
 			return
 		}
-		if p == "/metrics" || p == "/metrics/cadvisor" || p == "/metrics/probes" {
+		if p == "/metrics/cadvisor" || p == "/metrics/probes" {
 			return // nothing to tell
 		}
 		http.NotFound(w, r)

@@ -62,7 +62,7 @@ type fixture struct {
 	log    string
 }
 
-func setup(t *testing.T) *fixture {
+func setup(t *testing.T, changes ...func(*Config)) *fixture {
 	t.Helper()
 	f := &fixture{rt: fakecri.Start(t)}
 	c, err := cri.New(cri.Config{RuntimeEndpoint: f.rt.Endpoint()})
@@ -140,11 +140,15 @@ func setup(t *testing.T) *fixture {
 		return tls.Certificate{Certificate: [][]byte{raw}, PrivateKey: key}
 	}
 	serving := f.issue("node")
-	s, err := New(Config{
+	cfg := Config{
 		NodeName: "n1", Addr: "127.0.0.1:0", GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &serving, nil }, ClientCA: f.ca, Client: client,
 		Pods: podList{pod}, CRI: c, Profiling: true, Logger: slog.New(slog.DiscardHandler),
 		Stats: func(context.Context) (any, error) { return map[string]string{"a": "b"}, nil },
-	})
+	}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,11 +10,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/proxy"
 	translate "k8s.io/apiserver/pkg/util/proxy"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
-	"k8s.io/streaming/pkg/httpstream/wsstream"
 
+	"github.com/skiff-k8s/skiff/internal/upgrade"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 )
 
@@ -135,35 +134,26 @@ func (s *Server) portForward(w http.ResponseWriter, r *http.Request, parts []str
 		http.Error(w, cri.Message(err), http.StatusInternalServerError)
 		return
 	}
-	s.stream(w, r, resp.Url, func(_ *url.URL, h http.Handler) http.Handler {
-		if wsstream.IsWebSocketRequestWithTunnelingProtocol(r) {
-			return translate.NewTunnelingHandler(h)
-		}
-		return h
-	})
+	s.stream(w, r, resp.Url, upgrade.Backend.PortForward)
 }
 
 // command joins a client of exec or attach with the runtime's streaming server. What speaks
 // v5.channel.k8s.io over WebSocket is translated to SPDY, which all runtimes have (KEP-4006,
 // ExtendWebSocketsToKubelet).
 func (s *Server) command(w http.ResponseWriter, r *http.Request, target string, o translate.Options) {
-	s.stream(w, r, target, func(u *url.URL, h http.Handler) http.Handler {
-		if wsstream.IsWebSocketRequestWithStreamCloseProtocol(r) {
-			return translate.NewStreamTranslatorHandler(u, nil, 0, o)
-		}
-		return h
-	})
+	s.stream(w, r, target, func(b upgrade.Backend, w http.ResponseWriter, r *http.Request) { b.Command(w, r, o) })
 }
 
-// stream joins the client with the runtime's streaming server, SPDY or WebSocket as they come but
-// for what translated does.
-func (s *Server) stream(w http.ResponseWriter, r *http.Request, target string, translated func(u *url.URL, h http.Handler) http.Handler) {
+// stream joins the client with the runtime's streaming server, which does not get its token.
+func (s *Server) stream(w http.ResponseWriter, r *http.Request, target string, serve func(upgrade.Backend, http.ResponseWriter, *http.Request)) {
 	u, err := url.Parse(target)
 	if err != nil {
 		http.Error(w, fmt.Sprintf("the runtime's streaming URL %q: %v", target, err), http.StatusInternalServerError)
 		return
 	}
-	translated(u, proxy.NewUpgradeAwareHandler(u, nil, false, true, responder{s})).ServeHTTP(w, r)
+	r = r.Clone(r.Context())
+	r.Header.Del("Authorization")
+	serve(upgrade.Backend{URL: u, IdleTimeout: s.cfg.Options.StreamIdleTimeout, Responder: responder{s}}, w, r)
 }
 
 type responder struct{ s *Server }

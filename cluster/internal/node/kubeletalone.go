@@ -68,7 +68,7 @@ func seed(store certificates.Current, conf *rest.Config) error {
 		return fmt.Errorf("--kubeconfig: %w", err)
 	}
 	if len(conf.CertData) == 0 {
-		return errors.New("--kubeconfig holds no client certificate that could be renewed; leave out rotateCertificates")
+		return errors.New("--kubeconfig has no client certificate to renew; disable rotateCertificates")
 	}
 	return store.Save(conf.CertData, conf.KeyData)
 }

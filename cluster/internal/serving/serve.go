@@ -26,6 +26,8 @@ import (
 
 	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/component/profiling"
+	"github.com/skiff-k8s/skiff/internal/httpguard"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // ServeConfig is the secure port of a component that runs alone. The zero value serves
@@ -98,7 +100,7 @@ func newSecureServer(s ServeConfig, log *slog.Logger) (component.Component, erro
 		member.Ready = func(ctx context.Context) error {
 			return Poll(ctx, 100*time.Millisecond, func(context.Context) error {
 				if ca.Load() == nil {
-					return errors.New("the API server has not told the CA of clients")
+					return errors.New("the API server has not published the client CA")
 				}
 				return nil
 			})
@@ -131,9 +133,11 @@ func (s *ServeConfig) Paths() http.Handler {
 // lookUp asks until the API server tells what it verifies users with.
 func (s *ServeConfig) lookUp(ctx context.Context, ca *atomic.Pointer[x509.CertPool], log *slog.Logger) error {
 	return Poll(ctx, 2*time.Second, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+		defer cancel()
 		m, err := s.Client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "extension-apiserver-authentication", metav1.GetOptions{})
 		if err != nil {
-			log.Debug("look up the CA of clients", "err", err)
+			log.Debug("look up the client CA", "err", err)
 			return err
 		}
 		pool := x509.NewCertPool()
@@ -164,7 +168,11 @@ func PlainServer(address string, h http.Handler, log *slog.Logger) component.Com
 
 func httpServer(l net.Listener, h http.Handler) component.Func {
 	return func(ctx context.Context) error {
-		s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second}
+		s := &http.Server{
+			Handler:     httpguard.Handler(nil, "component server", h),
+			ReadTimeout: 10 * time.Second, IdleTimeout: 90 * time.Second,
+			WriteTimeout: time.Hour, // a profile takes as long as its client asks for
+		}
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(l) }()
 		select {
@@ -178,6 +186,9 @@ func httpServer(l net.Listener, h http.Handler) component.Func {
 	}
 }
 
+// reviewTimeout bounds the questions to the API server about one request.
+const reviewTimeout = 20 * time.Second
+
 // guard lets through what is for all and users whom the API server lets read the path.
 func (s *ServeConfig) guard(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -185,7 +196,9 @@ func (s *ServeConfig) guard(next http.Handler, log *slog.Logger) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		u, err := s.user(r)
+		ctx, cancel := context.WithTimeout(r.Context(), reviewTimeout)
+		defer cancel()
+		u, err := s.user(r.WithContext(ctx))
 		if err != nil {
 			log.Warn("authenticate request", "path", r.URL.Path, "err", err)
 		}
@@ -193,7 +206,7 @@ func (s *ServeConfig) guard(next http.Handler, log *slog.Logger) http.Handler {
 			http.Error(w, "Unauthorized", http.StatusUnauthorized)
 			return
 		}
-		allowed, err := s.allowed(r, u)
+		allowed, err := s.allowed(r.WithContext(ctx), u)
 		if err != nil {
 			log.Warn("authorize request", "path", r.URL.Path, "user", u.Username, "err", err)
 		}
@@ -217,6 +230,9 @@ func (s *ServeConfig) public(path string) bool {
 func (s *ServeConfig) user(r *http.Request) (*authenticationv1.UserInfo, error) {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		c := r.TLS.VerifiedChains[0][0]
+		if c.Subject.CommonName == "" || time.Now().After(c.NotAfter) { // a connection can outlive its certificate
+			return nil, nil
+		}
 		return &authenticationv1.UserInfo{Username: c.Subject.CommonName, Groups: append([]string{"system:authenticated"}, c.Subject.Organization...)}, nil
 	}
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -241,7 +257,7 @@ func (s *ServeConfig) allowed(r *http.Request, u *authenticationv1.UserInfo) (bo
 		}
 	}
 	if s.Client == nil {
-		return false, errors.New("no API server to ask")
+		return false, errors.New("--authorization-kubeconfig is not set")
 	}
 	review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
 		User: u.Username, UID: u.UID, Groups: u.Groups, Extra: map[string]authorizationv1.ExtraValue{},
@@ -279,6 +295,7 @@ func ProcessMetrics() http.Handler {
 				metric("gauge", "process_resident_memory_bytes", "Resident memory size in bytes.", resident*float64(os.Getpagesize()))
 			}
 		}
+		_ = panics.WriteMetrics(&b) // a buffer cannot fail
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		_, _ = w.Write(b.Bytes()) // the client has gone
 	})
