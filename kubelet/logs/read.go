@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -30,11 +28,12 @@ type Options struct {
 // Read copies a container's log. stdout and stderr may be the same writer, and nil
 // to leave a stream out.
 func Read(ctx context.Context, path string, o Options, stdout, stderr io.Writer) error {
-	f, err := os.Open(path)
+	f, err := openCurrent(path)
 	if err != nil {
 		return fmt.Errorf("open container log: %w", err)
 	}
-	defer func() { f.Close() }()
+	follow := &follower{ctx: ctx, path: path, running: o.Running, current: &segment{Reader: f, file: f}}
+	defer func() { follow.current.file.Close() }()
 	if o.Tail != nil {
 		start, err := tailStart(f, *o.Tail)
 		if err != nil {
@@ -49,117 +48,48 @@ func Read(ctx context.Context, path string, o Options, stdout, stderr io.Writer)
 		w.left = *o.LimitBytes
 	}
 
-	var watcher *fsnotify.Watcher
-	if o.Follow {
-		if watcher, err = fsnotify.NewWatcher(); err == nil {
-			defer watcher.Close()
-			// The directory: a rotated log is a new file of the same name.
-			if err := watcher.Add(filepath.Dir(path)); err != nil {
-				return fmt.Errorf("watch container log: %w", err)
-			}
+	if !o.Follow {
+		return w.copy(ctx, f)
+	}
+	if watcher, err := fsnotify.NewWatcher(); err == nil {
+		defer watcher.Close()
+		// The directory: a rotated log is a new file of the same name.
+		if watcher.Add(filepath.Dir(path)) == nil {
+			follow.events = watcher.Events
 		}
 	}
-	r := bufio.NewReaderSize(f, 64<<10)
-	var part []byte
+	return w.copy(ctx, follow)
+}
+
+// piece is how much of a record is processed at a time.
+const piece = 64 << 10
+
+// copy writes all records of a log, whatever their length, in constant memory.
+func (w *writer) copy(ctx context.Context, log io.Reader) error {
+	r := bufio.NewReaderSize(log, piece)
+	var e Entry
+	var valid, continued bool
 	for {
-		line, err := r.ReadBytes('\n')
-		if err != nil && !errors.Is(err, io.EOF) {
-			return fmt.Errorf("read container log: %w", err)
-		}
-		if errors.Is(err, io.EOF) {
-			part = append(part, line...)
-			if !o.Follow {
-				if len(part) > 0 { // cut off in the middle of being written
-					if _, werr := w.line(part); werr != nil {
-						return werr
-					}
-				}
-				return nil
-			}
-			next, more, err := waitMore(ctx, watcher, path, f, o)
-			if err != nil || !more {
-				return err
-			}
-			if next != nil {
-				f.Close()
-				f, part = next, nil
-			}
-			r.Reset(f)
-			continue
-		}
-		if len(part) > 0 {
-			line = append(part, line...)
-			part = nil
-		}
-		done, err := w.line(line[:len(line)-1])
-		if err != nil || done {
-			return err
-		}
+		raw, err := r.ReadSlice('\n')
+		more := errors.Is(err, bufio.ErrBufferFull)
 		if ctx.Err() != nil {
 			return nil
 		}
-	}
-}
-
-// waitMore waits at the end of a log. It returns the file that replaced it, if it
-// was rotated, and whether there is any point in reading on.
-func waitMore(ctx context.Context, w *fsnotify.Watcher, path string, f *os.File, o Options) (*os.File, bool, error) {
-	at, err := f.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return nil, false, err
-	}
-	running := true
-	for {
-		if cur, err := os.Stat(path); err == nil {
-			mine, serr := f.Stat()
-			switch {
-			case serr != nil:
-				return nil, false, serr
-			case mine.Size() > at:
-				return nil, true, nil
-			case !os.SameFile(cur, mine):
-				next, err := os.Open(path)
-				if err == nil {
-					return next, true, nil
-				}
-				if !errors.Is(err, fs.ErrNotExist) {
-					return nil, false, fmt.Errorf("open rotated log: %w", err)
-				}
-			case cur.Size() < at: // truncated in place
-				if _, err := f.Seek(0, io.SeekStart); err != nil {
-					return nil, false, err
-				}
-				return nil, true, nil
-			}
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return nil, false, err
-		} else if !running {
-			return nil, false, nil // removed
+		if err != nil && !more && !errors.Is(err, io.EOF) {
+			return fmt.Errorf("read container log: %w", err)
 		}
-		if !running {
-			return nil, false, nil
+		if raw = bytes.TrimSuffix(raw, []byte{'\n'}); continued {
+			e.Text = raw
+		} else {
+			var malformed error
+			e, malformed = Parse(raw)
+			valid = malformed == nil // a broken record does not hide the others
 		}
-		if o.Running != nil {
-			if running, err = o.Running(ctx); err != nil {
-				return nil, false, nil // as good as gone
-			}
-			if !running {
-				continue // what it wrote last may have come since
-			}
+		part := e
+		part.Partial, continued = e.Partial || more, more
+		if valid && w.entry(part) || errors.Is(err, io.EOF) {
+			return nil
 		}
-		var events chan fsnotify.Event
-		if w != nil {
-			events = w.Events
-		}
-		t := time.NewTimer(time.Second)
-		select {
-		case <-ctx.Done():
-			t.Stop()
-			return nil, false, nil
-		case <-events:
-		case <-t.C:
-		}
-		t.Stop()
 	}
 }
 
@@ -170,24 +100,17 @@ type writer struct {
 	inLine         map[string]bool
 }
 
-// line writes one record; true: the limit is reached.
-func (w *writer) line(raw []byte) (bool, error) {
-	if len(raw) == 0 {
-		return false, nil
-	}
-	e, err := Parse(raw)
-	if err != nil {
-		return false, nil // a broken record does not hide the others
-	}
+// entry writes one record; true: the limit is reached.
+func (w *writer) entry(e Entry) bool {
 	if e.Time.Before(w.o.Since) {
-		return false, nil
+		return false
 	}
 	out := w.stdout
 	if e.Stream == "stderr" {
 		out = w.stderr
 	}
 	if out == nil {
-		return false, nil
+		return false
 	}
 	buf := make([]byte, 0, len(e.raw)+len(e.Text)+2)
 	if w.o.Timestamps && !w.inLine[e.Stream] {
@@ -209,9 +132,9 @@ func (w *writer) line(raw []byte) (bool, error) {
 		w.left -= int64(len(buf))
 	}
 	if _, err := out.Write(buf); err != nil {
-		return true, nil // the reader has gone
+		return true // the reader has gone
 	}
-	return done, nil
+	return done
 }
 
 // tailStart finds where the last n lines begin, reading backwards in blocks.
@@ -224,40 +147,52 @@ func tailStart(f io.ReadSeeker, n int64) (int64, error) {
 	if n <= 0 {
 		return size, nil
 	}
-	const block = 16 << 10
-	buf := make([]byte, block)
-	found := int64(0)
-	for end := size; end > 0; {
+	// Each block overlaps the next, so that it holds the header of every record that starts in it.
+	const block, overlap = 16 << 10, 128
+	buf := make([]byte, block+overlap)
+	next := size // where the following record starts
+	for end := size; end > 0; end -= block {
 		start := max(end-block, 0)
 		if _, err := f.Seek(start, io.SeekStart); err != nil {
 			return 0, err
 		}
-		b := buf[:end-start]
+		b := buf[:min(end+overlap, size)-start]
 		if _, err := io.ReadFull(f, b); err != nil {
 			return 0, err
 		}
-		for i := len(b) - 1; i >= 0; i-- {
-			if b[i] != '\n' || start+int64(i) == size-1 {
+		for i := int(end - start); i >= 0; i-- {
+			if at := start + int64(i); at == size || at > 0 && (i == 0 || b[i-1] != '\n') {
 				continue
 			}
-			if found++; found == n {
-				return start + int64(i) + 1, nil
+			header, _, _ := bytes.Cut(b[i:min(i+overlap, len(b))], []byte{'\n'})
+			if e, _ := Parse(header); !e.Partial && next < size {
+				if n--; n == 0 {
+					return next, nil
+				}
 			}
+			next = start + int64(i)
 		}
-		end = start
 	}
 	return 0, nil
 }
 
 // Tail is the text of a log's last lines, as much of it as fits.
 func Tail(path string, lines int64, limit int) string {
-	var b bytes.Buffer
+	b := lastBytes{limit: max(limit, 0)}
 	if err := Read(context.Background(), path, Options{Tail: &lines}, &b, &b); err != nil {
 		return fmt.Sprintf("Error on reading termination message from logs: %v", err)
 	}
-	raw := b.Bytes()
-	if len(raw) > limit {
-		raw = raw[len(raw)-limit:]
-	}
-	return string(raw)
+	return string(b.kept)
+}
+
+// lastBytes keeps the end of what is written to it.
+type lastBytes struct {
+	kept  []byte
+	limit int
+}
+
+func (b *lastBytes) Write(p []byte) (int, error) {
+	b.kept = append(b.kept, p[max(len(p)-b.limit, 0):]...)
+	b.kept = b.kept[max(len(b.kept)-b.limit, 0):]
+	return len(p), nil
 }

@@ -10,9 +10,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sort"
 	"strings"
 	"time"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Rotator keeps container logs below a size: the log is moved aside, the runtime
@@ -37,7 +39,7 @@ func (r *Rotator) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			r.Rotate(ctx)
+			_ = panics.Call(r.Logger, "log rotation", func() error { r.Rotate(ctx); return nil })
 		}
 	}
 }
@@ -51,6 +53,12 @@ func (r *Rotator) Rotate(ctx context.Context) {
 	}
 	for id, path := range running {
 		fi, err := os.Stat(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			// A rotation was interrupted or the log was deleted: the old file would grow without limit.
+			if err := r.reopen(ctx, id); err != nil {
+				r.Logger.Debug("reopen missing container log", "path", path, "error", err)
+			}
+		}
 		if err != nil || fi.Size() < r.MaxSize {
 			continue
 		}
@@ -62,20 +70,40 @@ func (r *Rotator) Rotate(ctx context.Context) {
 
 const stamp = "20060102-150405"
 
+func (r *Rotator) reopen(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return r.Reopen(ctx, id)
+}
+
+// rotated lists a log's rotated files, oldest first.
+func rotated(path string) ([]string, error) {
+	entries, err := os.ReadDir(filepath.Dir(path))
+	var files []string
+	for _, e := range entries {
+		suffix, ok := strings.CutPrefix(e.Name(), filepath.Base(path)+".")
+		if _, err := time.Parse(stamp, strings.TrimSuffix(suffix, ".gz")); ok && err == nil {
+			files = append(files, path+"."+suffix)
+		}
+	}
+	return files, err
+}
+
 func (r *Rotator) rotate(ctx context.Context, id, path string) error {
-	old, err := filepath.Glob(path + ".*")
+	dir := filepath.Dir(path)
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	var keep []string
-	for _, f := range old {
-		if strings.HasSuffix(f, ".tmp") { // a compression that was killed
-			_ = os.Remove(f)
-			continue
+	for _, e := range entries { // left by a compression that was killed
+		if n := e.Name(); strings.HasPrefix(n, atomicfile.TempPrefix) || strings.HasPrefix(n, filepath.Base(path)+".") && strings.HasSuffix(n, ".tmp") {
+			_ = os.Remove(filepath.Join(dir, n))
 		}
-		keep = append(keep, f)
 	}
-	sort.Strings(keep)
+	keep, err := rotated(path)
+	if err != nil {
+		return err
+	}
 	// The log itself and the one that it becomes make two.
 	for len(keep) > max(r.MaxFiles-2, 0) {
 		if err := os.Remove(keep[0]); err != nil {
@@ -86,7 +114,8 @@ func (r *Rotator) rotate(ctx context.Context, id, path string) error {
 	for _, f := range keep {
 		if !strings.HasSuffix(f, ".gz") {
 			if err := compress(f); err != nil {
-				return fmt.Errorf("compress %s: %w", f, err)
+				// On a full disk it is rotation that frees space.
+				r.Logger.Warn("compress container log", "path", f, "error", err)
 			}
 		}
 	}
@@ -94,9 +123,12 @@ func (r *Rotator) rotate(ctx context.Context, id, path string) error {
 	if err := os.Rename(path, aside); err != nil {
 		return err
 	}
-	if err := r.Reopen(ctx, id); err != nil {
+	if err := r.reopen(ctx, id); err != nil {
+		if _, serr := os.Stat(path); serr == nil {
+			return nil // only the runtime's answer was lost
+		}
 		// The runtime writes on into the old file: give it its name back.
-		return errors.Join(fmt.Errorf("have the runtime reopen the log: %w", err), os.Rename(aside, path))
+		return errors.Join(fmt.Errorf("reopen the log: %w", err), os.Rename(aside, path))
 	}
 	return nil
 }
@@ -110,19 +142,13 @@ func compress(path string) error {
 		return err
 	}
 	defer in.Close()
-	tmp := path + ".tmp"
-	out, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
+	err = atomicfile.Fill(path+".gz", 0o640, atomicfile.Durable, func(w io.Writer) error {
+		z := gzip.NewWriter(w)
+		_, err := io.Copy(z, in)
+		return errors.Join(err, z.Close())
+	})
 	if err != nil {
 		return err
-	}
-	z := gzip.NewWriter(out)
-	_, err = io.Copy(z, in)
-	err = errors.Join(err, z.Close(), out.Close())
-	if err == nil {
-		err = os.Rename(tmp, path+".gz")
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(tmp))
 	}
 	return os.Remove(path)
 }
