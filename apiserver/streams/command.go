@@ -6,18 +6,18 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/proxy"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/endpoints/request"
 	translate "k8s.io/apiserver/pkg/util/proxy"
-	"k8s.io/streaming/pkg/httpstream/wsstream"
 
 	"github.com/skiff-k8s/skiff/apiserver/authz"
 	"github.com/skiff-k8s/skiff/apiserver/seams"
+	"github.com/skiff-k8s/skiff/internal/upgrade"
 )
 
 // execOptions decodes the query for admission.
@@ -39,7 +39,7 @@ func attachOptions(req *http.Request) runtime.Object {
 
 func portForwardOptions(req *http.Request) runtime.Object {
 	o := &corev1.PodPortForwardOptions{}
-	for _, p := range req.URL.Query()["ports"] {
+	for p := range strings.SplitSeq(strings.Join(req.URL.Query()["ports"], ","), ",") {
 		if n, err := strconv.ParseInt(p, 10, 32); err == nil {
 			o.Ports = append(o.Ports, int32(n))
 		}
@@ -66,11 +66,9 @@ func (s *Streams) command(w http.ResponseWriter, req *http.Request, r *seams.Con
 		r.Fail(err)
 		return
 	}
-	h := http.Handler(proxy.NewUpgradeAwareHandler(u, s.kubelets, false, true, responder{r}))
-	h = translate.NewTranslatingHandler(h, translate.NewStreamTranslatorHandler(u, s.kubelets, 0, translate.Options{
+	upgrade.Backend{URL: u, Transport: s.kubelets, Responder: responder{r}}.Command(w, withoutCredentials(req), translate.Options{
 		Stdin: boolean(q, "stdin"), Stdout: boolean(q, "stdout"), Stderr: boolean(q, "stderr"), Tty: boolean(q, "tty"),
-	}), wsstream.IsWebSocketRequestWithStreamCloseProtocol)
-	h.ServeHTTP(w, req)
+	})
 }
 
 func (s *Streams) commandURL(req *http.Request, r *seams.ConnectRequest, what string, q url.Values, command []string) (*url.URL, error) {
@@ -135,9 +133,7 @@ func (s *Streams) portForward(w http.ResponseWriter, req *http.Request, r *seams
 		}
 		u.RawQuery = out.Encode()
 	}
-	h := http.Handler(proxy.NewUpgradeAwareHandler(u, s.kubelets, false, true, responder{r}))
-	h = translate.NewTranslatingHandler(h, translate.NewTunnelingHandler(h), wsstream.IsWebSocketRequestWithTunnelingProtocol)
-	h.ServeHTTP(w, req)
+	upgrade.Backend{URL: u, Transport: s.kubelets, Responder: responder{r}}.PortForward(w, withoutCredentials(req))
 }
 
 // mayCreate: opening a stream by a WebSocket's GET takes the right to create too.

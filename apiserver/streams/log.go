@@ -1,11 +1,14 @@
 package streams
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +18,7 @@ import (
 	"k8s.io/streaming/pkg/httpstream/wsstream"
 
 	"github.com/skiff-k8s/skiff/apiserver/seams"
+	"github.com/skiff-k8s/skiff/internal/upgrade"
 )
 
 // logQuery checks the query of a log request and turns it into the kubelet's.
@@ -78,7 +82,7 @@ func boolean(q url.Values, k string) bool {
 		return false
 	}
 	v := q.Get(k)
-	return v != "false" && v != "0"
+	return !strings.EqualFold(v, "false") && v != "0"
 }
 
 // log serves pods/log.
@@ -125,7 +129,9 @@ const maxErrorText = 50000
 
 // stream copies a kubelet's answer as it comes.
 func (s *Streams) stream(w http.ResponseWriter, req *http.Request, r *seams.ConnectRequest, t *http.Transport, u *url.URL) {
-	get, err := http.NewRequestWithContext(req.Context(), http.MethodGet, u.String(), nil)
+	ctx, cancel := context.WithCancel(req.Context())
+	defer cancel()
+	get, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		r.Fail(apierrors.NewInternalError(err))
 		return
@@ -151,15 +157,21 @@ func (s *Streams) stream(w http.ResponseWriter, req *http.Request, r *seams.Conn
 		return
 	}
 	if wsstream.IsWebSocketRequest(req) {
-		reader := wsstream.NewReader(resp.Body, true, wsstream.NewDefaultReaderProtocols())
-		if err := reader.Copy(w, req); err != nil {
-			s.c.Logger.Debug("log over websocket ended", "err", err)
-		}
+		upgrade.Serve(w, req, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			defer context.AfterFunc(req.Context(), cancel)()
+			reader := wsstream.NewReader(abortOnError{resp.Body, w}, true, wsstream.NewDefaultReaderProtocols())
+			if err := reader.Copy(w, req); err != nil {
+				s.c.Logger.Debug("log over websocket failed", "err", err)
+			}
+		}))
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain")
 	w.WriteHeader(http.StatusOK)
 	flusher, _ := w.(http.Flusher)
+	if flusher != nil {
+		flusher.Flush() // a quiet log must not keep the client waiting for the header
+	}
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := resp.Body.Read(buf)
@@ -171,8 +183,28 @@ func (s *Streams) stream(w http.ResponseWriter, req *http.Request, r *seams.Conn
 				flusher.Flush()
 			}
 		}
-		if err != nil {
+		if errors.Is(err, io.EOF) {
 			return
 		}
+		if err != nil {
+			panic(http.ErrAbortHandler) // the client must not take the log for complete
+		}
 	}
+}
+
+// abortOnError keeps a WebSocket from closing normally after an incomplete log.
+type abortOnError struct {
+	log    io.Reader
+	client http.ResponseWriter
+}
+
+func (a abortOnError) Read(p []byte) (int, error) {
+	n, err := a.log.Read(p)
+	if n > 0 {
+		return n, nil // the library drops data that comes with an error, which the next call repeats
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		upgrade.Abort(a.client)
+	}
+	return 0, err
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
@@ -15,20 +16,33 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/util/proxy"
+	"k8s.io/streaming/pkg/httpstream"
 
 	"github.com/skiff-k8s/skiff/apiserver/cacher"
 	"github.com/skiff-k8s/skiff/apiserver/seams"
+	"github.com/skiff-k8s/skiff/internal/upgrade"
 )
 
 // forward proxies to a location with URL rewriting and forwarding headers.
 func (s *Streams) forward(w http.ResponseWriter, req *http.Request, r *seams.ConnectRequest, u *url.URL, t *http.Transport) {
-	u.Path = joinPath(u.Path, r.Path)
-	proxy.NewUpgradeAwareHandler(u, t, true, false, responder{r}).ServeHTTP(w, req)
+	if err := validHost(u); err != nil {
+		r.Fail(err)
+		return
+	}
+	u.Path, req = utilnet.JoinPreservingTrailingSlash(u.Path, r.Path), withoutCredentials(req)
+	if httpstream.IsUpgradeRequest(req) {
+		upgrade.Backend{URL: u, Transport: t, Responder: responder{r}}.Relay(w, req)
+		return
+	}
+	proxy.NewUpgradeAwareHandler(u, boundedHTML{t}, true, false, responder{r}).ServeHTTP(w, req)
 }
 
-// joinPath keeps the difference between "" and "/", which decides about a redirect.
-func joinPath(base, rest string) string {
-	return strings.TrimSuffix(base, "/") + rest
+// validHost rejects a host or port that would change its meaning inside a URL.
+func validHost(u *url.URL) error {
+	if parsed, err := url.Parse("//" + u.Host); err != nil || parsed.Host != u.Host {
+		return apierrors.NewBadRequest(fmt.Sprintf("%q is not a valid host and port number", u.Host))
+	}
+	return nil
 }
 
 // allowed refuses addresses that a proxy must not be talked into: loopback, link-local
@@ -124,7 +138,14 @@ func (s *Streams) serviceURL(ctx context.Context, r *seams.ConnectRequest) (*url
 			slices = append(slices, es)
 		}
 	}
-	host, ok := endpointOf(slices, port)
+	var family discoveryv1.AddressType
+	if len(svc.Spec.IPFamilies) > 0 {
+		family = discoveryv1.AddressType(svc.Spec.IPFamilies[0])
+	}
+	host, ok := podEndpoint(slices, port, family, func(name string) *corev1.Pod {
+		p, _ := s.pod(ctx, r, name) // a pod that cannot be read is not eligible
+		return p
+	})
 	if !ok {
 		return nil, apierrors.NewServiceUnavailable(fmt.Sprintf("no endpoints available for service %q", r.Name))
 	}
@@ -161,13 +182,34 @@ func (s *Streams) nodeProxy(w http.ResponseWriter, req *http.Request, r *seams.C
 		r.Fail(err)
 		return
 	}
-	if port == "" || port == u.Port() {
-		s.forward(w, req, r, u, s.kubelets)
-		return
-	}
-	if err := allowed(u.Hostname()); err != nil {
+	toKubelet := port == "" || port == u.Port()
+	ip, err := s.resolveNode(req.Context(), u.Hostname(), toKubelet)
+	if err != nil {
 		r.Fail(err)
 		return
 	}
-	s.forward(w, req, r, &url.URL{Scheme: scheme, Host: net.JoinHostPort(u.Hostname(), port)}, s.pods)
+	if toKubelet {
+		s.forward(w, req, r, u, s.kubelets)
+		return
+	}
+	s.forward(w, req, r, &url.URL{Scheme: scheme, Host: net.JoinHostPort(ip, port)}, s.pods)
+}
+
+// resolveNode returns an address of a node if the proxy may connect to all of them.
+func (s *Streams) resolveNode(ctx context.Context, host string, toKubelet bool) (string, error) {
+	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	if err != nil {
+		return "", apierrors.NewBadRequest(err.Error())
+	}
+	server, _ := netip.ParseAddrPort(s.c.ServerAddress)
+	localCluster := s.c.ServerAddress == "" || server.Addr().IsLoopback()
+	for _, ip := range ips {
+		if toKubelet && localCluster && ip.IsLoopback() {
+			continue
+		}
+		if err := allowed(ip.String()); err != nil {
+			return "", err
+		}
+	}
+	return ips[0].String(), nil
 }

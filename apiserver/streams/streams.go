@@ -17,7 +17,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
@@ -37,6 +36,9 @@ type Config struct {
 	// permission to create as well.
 	Authorizer authorizer.UnconditionalAuthorizer
 	Logger     *slog.Logger
+	// ServerAddress is the address and port that the API server advertises. If it is set and not
+	// on loopback, nodes/proxy does not connect to kubelets on loopback.
+	ServerAddress string
 }
 
 // Streams makes the connections.
@@ -66,7 +68,7 @@ func transport(c *tls.Config) *http.Transport {
 	d := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
 	return &http.Transport{
 		DialContext: d.DialContext, TLSClientConfig: c, TLSHandshakeTimeout: 10 * time.Second,
-		MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second,
+		MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second, MaxIdleConns: 256, MaxResponseHeaderBytes: 1 << 20,
 	}
 }
 
@@ -87,9 +89,9 @@ func (s *Streams) Endpoints() []seams.Endpoint {
 		{Resource: pods, Subresource: "exec", Kind: kind("PodExecOptions"), Connect: s.exec, Options: execOptions},
 		{Resource: pods, Subresource: "attach", Kind: kind("PodAttachOptions"), Connect: s.attach, Options: attachOptions},
 		{Resource: pods, Subresource: "portforward", Kind: kind("PodPortForwardOptions"), Connect: s.portForward, Options: portForwardOptions},
-		{Resource: pods, Subresource: "proxy", Kind: kind("PodProxyOptions"), Verbs: proxied, Connect: s.podProxy},
-		{Resource: services, Subresource: "proxy", Kind: kind("ServiceProxyOptions"), Verbs: proxied, Connect: s.serviceProxy},
-		{Resource: nodes, Subresource: "proxy", Kind: kind("NodeProxyOptions"), Verbs: proxied, Connect: s.nodeProxy},
+		{Resource: pods, Subresource: "proxy", Kind: kind("PodProxyOptions"), Verbs: proxied, Connect: s.podProxy, Options: podProxyOptions},
+		{Resource: services, Subresource: "proxy", Kind: kind("ServiceProxyOptions"), Verbs: proxied, Connect: s.serviceProxy, Options: serviceProxyOptions},
+		{Resource: nodes, Subresource: "proxy", Kind: kind("NodeProxyOptions"), Verbs: proxied, Connect: s.nodeProxy, Options: nodeProxyOptions},
 	}
 }
 
@@ -125,10 +127,11 @@ func (s *Streams) kubelet(ctx context.Context, r *seams.ConnectRequest, node str
 		return nil, err
 	}
 	port := n.Status.DaemonEndpoints.KubeletEndpoint.Port
-	if port == 0 {
+	if port <= 0 {
 		port = 10250
 	}
-	return &url.URL{Scheme: "https", Host: net.JoinHostPort(host, strconv.Itoa(int(port)))}, nil
+	u := &url.URL{Scheme: "https", Host: net.JoinHostPort(host, strconv.Itoa(int(port)))}
+	return u, validHost(u)
 }
 
 // nodeAddress prefers IPs: names of nodes need not resolve on control planes.
@@ -170,26 +173,4 @@ func container(p *corev1.Pod, name string) (string, error) {
 		return "", apierrors.NewBadRequest(fmt.Sprintf("a container name must be specified for pod %s", p.Name))
 	}
 	return "", apierrors.NewBadRequest(fmt.Sprintf("a container name must be specified for pod %s, choose one of: %s", p.Name, names))
-}
-
-// endpointOf picks a ready endpoint of a Service's port.
-func endpointOf(slices []*discoveryv1.EndpointSlice, port string) (string, bool) {
-	for _, es := range slices {
-		var number int32
-		for _, p := range es.Ports {
-			if p.Port != nil && (port == "" || (p.Name != nil && *p.Name == port) || strconv.Itoa(int(*p.Port)) == port) {
-				number = *p.Port
-				break
-			}
-		}
-		if number == 0 {
-			continue
-		}
-		for _, e := range es.Endpoints {
-			if (e.Conditions.Ready == nil || *e.Conditions.Ready) && len(e.Addresses) > 0 {
-				return net.JoinHostPort(e.Addresses[0], strconv.Itoa(int(number))), true
-			}
-		}
-	}
-	return "", false
 }
