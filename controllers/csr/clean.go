@@ -48,7 +48,12 @@ func endOf(csr *certificatesv1.CertificateSigningRequest) time.Time {
 		if at.IsZero() {
 			at = csr.CreationTimestamp.Time
 		}
-		end = at.Add(keepDecided)
+		switch approved := cond.Type == certificatesv1.CertificateApproved; {
+		case cond.Type == certificatesv1.CertificateDenied, cond.Type == certificatesv1.CertificateFailed, approved && len(csr.Status.Certificate) > 0:
+			end = at.Add(keepDecided)
+		case approved: // its signer may be down
+			end = at.Add(keepPending)
+		}
 	}
 	if block, _ := pem.Decode(csr.Status.Certificate); block != nil {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && cert.NotAfter.Before(end) {

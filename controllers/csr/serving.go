@@ -2,9 +2,7 @@ package csr
 
 import (
 	"context"
-	"crypto/x509"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +19,7 @@ import (
 )
 
 // ServingApprover approves serving certificates that kubelets request for themselves, if
-// they name nothing but the node: its name and the addresses in its status. Upstream leaves
+// they name nothing but the node: its name and addresses that nothing else owns. Upstream leaves
 // this to administrators, as a network may let a machine claim addresses of others; here the
 // API server verifies kubelets, so that without such a certificate there are no logs.
 type ServingApprover struct {
@@ -29,13 +27,23 @@ type ServingApprover struct {
 	loop  *controller.Loop[controller.Key]
 	csrs  listers.CertificateSigningRequestLister
 	nodes corelisters.NodeLister
+	api   *APIServer
 }
+
+// recheck is how often a pending request is checked again, since its conflict may be gone.
+const recheck = 30 * time.Second
 
 // NewServingApprover makes the controller.
 func NewServingApprover(cfg controller.Config) (*ServingApprover, error) {
+	return NewServingApproverFor(cfg, APIServer{})
+}
+
+// NewServingApproverFor creates a controller that also protects the given names of the API server.
+func NewServingApproverFor(cfg controller.Config, api APIServer) (*ServingApprover, error) {
 	csrs, nodes := cfg.Informers.Certificates().V1().CertificateSigningRequests(), cfg.Informers.Core().V1().Nodes()
-	a := &ServingApprover{cfg: cfg, csrs: csrs.Lister(), nodes: nodes.Lister()}
+	a := &ServingApprover{cfg: cfg, csrs: csrs.Lister(), nodes: nodes.Lister(), api: &api}
 	a.loop = controller.NewLoop("kubelet-serving-approving-controller", 1, cfg.Clock, cfg.Logger, a.reconcile)
+	a.watchOwners()
 	if err := controller.Watch(a.loop, csrs.Informer(), controller.Enqueue[*certificatesv1.CertificateSigningRequest](a.loop)); err != nil {
 		return nil, err
 	}
@@ -43,7 +51,7 @@ func NewServingApprover(cfg controller.Config) (*ServingApprover, error) {
 	return a, controller.Watch(a.loop, nodes.Informer(), controller.Handlers[*corev1.Node]{
 		Added: a.again,
 		Updated: func(old, n *corev1.Node) {
-			if !slices.Equal(old.Status.Addresses, n.Status.Addresses) {
+			if !slices.Equal(old.Status.Addresses, n.Status.Addresses) || api.runsOn(old) != api.runsOn(n) {
 				a.again(n)
 			}
 		},
@@ -92,9 +100,13 @@ func (a *ServingApprover) reconcile(ctx context.Context, key controller.Key) (ti
 	if err != nil {
 		return 0, fmt.Errorf("reading node: %w", err)
 	}
-	if foreign := notOwn(request, node); foreign != "" {
-		a.cfg.Logger.Warn("a kubelet requests a serving certificate for a name that its node does not have", "request", c.Name, "node", node.Name, "name", foreign)
-		return 0, nil
+	owners, err := a.owners()
+	if err != nil {
+		return 0, err
+	}
+	if err := owners.check(request, node); err != nil {
+		a.cfg.Logger.Warn("kubelet serving certificate needs an administrator's approval", "request", c.Name, "node", node.Name, "reason", err)
+		return recheck, nil
 	}
 	next := c.DeepCopy()
 	next.Status.Conditions = append(next.Status.Conditions, certificatesv1.CertificateSigningRequestCondition{
@@ -105,27 +117,4 @@ func (a *ServingApprover) reconcile(ctx context.Context, key controller.Key) (ti
 		return 0, fmt.Errorf("approving: %w", err)
 	}
 	return 0, nil
-}
-
-// notOwn is a name or address in the request that is not the node's; empty if there is none.
-func notOwn(r *x509.CertificateRequest, n *corev1.Node) string {
-	names, ips := []string{n.Name}, []net.IP{}
-	for _, a := range n.Status.Addresses {
-		if ip := net.ParseIP(a.Address); ip != nil {
-			ips = append(ips, ip)
-		} else {
-			names = append(names, a.Address)
-		}
-	}
-	for _, d := range r.DNSNames {
-		if !slices.Contains(names, d) {
-			return d
-		}
-	}
-	for _, ip := range r.IPAddresses {
-		if !slices.ContainsFunc(ips, ip.Equal) {
-			return ip.String()
-		}
-	}
-	return ""
 }
