@@ -169,7 +169,7 @@ func TestEnded(t *testing.T) {
 	log.Reset()
 	clk.Step(2 * time.Hour)
 	r.failed(errors.New("Unauthorized"))
-	if got := log.String(); !strings.Contains(got, "level=ERROR") || !strings.Contains(got, `mend="join again"`) || strings.Count(got, "\n") != 1 {
+	if got := log.String(); !strings.Contains(got, "level=ERROR") || !strings.Contains(got, `fix="join again"`) || strings.Count(got, "\n") != 1 {
 		t.Errorf("once it has ended: %q", got)
 	}
 }

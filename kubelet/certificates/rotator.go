@@ -21,6 +21,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/certificate/csr"
 	"k8s.io/utils/clock"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
@@ -96,7 +98,7 @@ func (r *Rotator) Run(ctx context.Context) error {
 	for {
 		wait := look
 		if want := r.cfg.Request(); want != nil && r.needs(want) {
-			err := r.renew(ctx, want)
+			err := panics.Call(r.cfg.Logger, "certificate rotation", func() error { return r.renew(ctx, want) })
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -108,7 +110,7 @@ func (r *Rotator) Run(ctx context.Context) error {
 			}
 		}
 		if c := r.current.Load(); c != nil && wait == look {
-			wait = max(0, min(look, r.due.Sub(r.cfg.Clock.Now())))
+			wait = max(retry, min(look, r.due.Sub(r.cfg.Clock.Now())))
 		}
 		timer := r.cfg.Clock.NewTimer(wait)
 		select {
@@ -123,7 +125,7 @@ func (r *Rotator) Run(ctx context.Context) error {
 // failed tells of a renewal that came to nothing.
 func (r *Rotator) failed(err error) {
 	if c := r.current.Load(); c != nil && r.cfg.Mend != "" && r.cfg.Clock.Now().After(c.Leaf.NotAfter) {
-		r.cfg.Logger.Error("the certificate has ended", "signer", r.cfg.Signer, "at", c.Leaf.NotAfter, "mend", r.cfg.Mend, "err", err)
+		r.cfg.Logger.Error("the certificate has expired", "signer", r.cfg.Signer, "at", c.Leaf.NotAfter, "fix", r.cfg.Mend, "err", err)
 		return
 	}
 	r.cfg.Logger.Warn("renew certificate", "signer", r.cfg.Signer, "err", err)
@@ -163,7 +165,7 @@ func (r *Rotator) renew(ctx context.Context, want *x509.CertificateRequest) erro
 		return err
 	}
 	r.set(&pair, r.cfg.Clock.Now())
-	r.cfg.Logger.Info("certificate renewed", "signer", r.cfg.Signer, "until", pair.Leaf.NotAfter, "renewed again", r.due)
+	r.cfg.Logger.Info("certificate renewed", "signer", r.cfg.Signer, "until", pair.Leaf.NotAfter, "nextRenewal", r.due)
 	if r.cfg.Renewed == nil {
 		return nil
 	}
@@ -182,11 +184,11 @@ func (r *Rotator) renew(ctx context.Context, want *x509.CertificateRequest) erro
 func Request(ctx context.Context, client kubernetes.Interface, want *x509.CertificateRequest, signer string, purpose certificatesv1.KeyUsage, log *slog.Logger) (cert, keyPEM []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make key: %w", err)
+		return nil, nil, fmt.Errorf("generate key: %w", err)
 	}
 	der, err := x509.CreateCertificateRequest(rand.Reader, want, key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make certificate request: %w", err)
+		return nil, nil, fmt.Errorf("create certificate request: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitSigned)
 	defer cancel()

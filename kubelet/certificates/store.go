@@ -16,6 +16,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // Store keeps one certificate with its key.
@@ -46,7 +48,7 @@ func (c Current) Save(cert, key []byte) error {
 	}
 	// The date names the file only; two of one second are told apart by the serial number.
 	dated := fmt.Sprintf("%s-%s-%x.pem", c.Name, pair.Leaf.NotBefore.UTC().Format("2006-01-02-15-04-05"), pair.Leaf.SerialNumber)
-	if err := write(filepath.Join(c.Dir, dated), bytes.Join([][]byte{cert, key}, nil), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(c.Dir, dated), joinPEM(cert, key), 0o600, atomicfile.Durable); err != nil {
 		return fmt.Errorf("save certificate %s: %w", c.Name, err)
 	}
 	former, _ := os.Readlink(c.Path()) // none the first time
@@ -54,14 +56,14 @@ func (c Current) Save(cert, key []byte) error {
 	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("save certificate %s: %w", c.Name, err)
 	}
-	if err := errors.Join(os.Symlink(dated, link), os.Rename(link, c.Path())); err != nil {
+	if err := errors.Join(os.Symlink(dated, link), os.Rename(link, c.Path()), atomicfile.SyncDir(c.Dir)); err != nil {
 		return fmt.Errorf("save certificate %s: %w", c.Name, err)
 	}
 	if former == "" || former == dated || filepath.Base(former) != former {
 		return nil
 	}
 	if err := os.Remove(filepath.Join(c.Dir, former)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("remove the former certificate %s: %w", c.Name, err)
+		return fmt.Errorf("remove the previous certificate %s: %w", c.Name, err)
 	}
 	return nil
 }
@@ -70,12 +72,39 @@ func (c Current) Save(cert, key []byte) error {
 type Pair struct{ Cert, Key string }
 
 // Load implements Store.
-func (p Pair) Load() (*tls.Certificate, error) { return load(p.Cert, p.Key) }
+func (p Pair) Load() (*tls.Certificate, error) {
+	cert, err := load(p.Cert, p.Key)
+	if err == nil {
+		return cert, nil
+	}
+	// Finish a Save that was interrupted after it had replaced the key.
+	next, nerr := load(p.staged(), p.Key)
+	if nerr != nil {
+		return nil, err
+	}
+	return next, p.commit()
+}
+
+func (p Pair) staged() string { return p.Cert + ".next" }
+
+func (p Pair) commit() error {
+	if err := os.Rename(p.staged(), p.Cert); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(p.Cert))
+}
 
 // Save implements Store. Who reads between the two writes finds that they don't match, and
 // tries again.
 func (p Pair) Save(cert, key []byte) error {
-	if err := errors.Join(write(p.Key, key, 0o600), write(p.Cert, cert, 0o644)); err != nil {
+	err := atomicfile.Write(p.staged(), cert, 0o644, atomicfile.Durable)
+	if err == nil {
+		err = atomicfile.Write(p.Key, key, 0o600, atomicfile.Durable)
+	}
+	if err == nil {
+		err = p.commit()
+	}
+	if err != nil {
 		return fmt.Errorf("save certificate %s: %w", p.Cert, err)
 	}
 	return nil
@@ -87,23 +116,6 @@ func load(certFile, keyFile string) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("load certificate %s: %w", certFile, err)
 	}
 	return &cert, nil
-}
-
-// write replaces a file durably.
-func write(path string, data []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
 }
 
 // Due is when a certificate that was got at a time is to be renewed: after seven to nine
@@ -120,4 +132,9 @@ func Due(cert *x509.Certificate, got time.Time, chance float64) time.Time {
 
 func encode(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+}
+
+// joinPEM also works for a certificate without a final newline.
+func joinPEM(cert, key []byte) []byte {
+	return bytes.Join([][]byte{bytes.TrimSpace(cert), key}, []byte("\n"))
 }
