@@ -1,6 +1,7 @@
 package controllers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
@@ -46,6 +48,10 @@ type Config struct {
 	// serving certificates. Without either the signing controller does not run.
 	ClientCA, ServingCA csr.CA
 	SigningDuration     time.Duration // 0: a year
+	// APIServer holds the names that kubelets must not get certificates for.
+	APIServer csr.APIServer
+	// SignToken issues the token of a ServiceAccount token Secret. If nil, they stay empty.
+	SignToken func(*corev1.ServiceAccount, *corev1.Secret) (string, error)
 	// NodeGrace is how long a kubelet may be silent (--node-monitor-grace-period); 0: 50 s.
 	NodeGrace time.Duration
 	// Autoscaling are the settings of horizontal pod autoscaling; zero: upstream's defaults.
@@ -101,7 +107,7 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 func (m *Manager) spec(e Entry) controller.Spec {
-	s := controller.Spec{Name: e.Name, EventSource: e.Account, New: func(events record.EventRecorder) (controller.Controller, error) {
+	s := controller.Spec{Name: e.Name, EventSource: cmp.Or(e.Account, e.Name), New: func(events record.EventRecorder) (controller.Controller, error) {
 		return e.make(&m.cfg, m.base(e, events))
 	}}
 	if e.skip != nil {
@@ -112,7 +118,7 @@ func (m *Manager) spec(e Entry) controller.Spec {
 
 func (m *Manager) base(e Entry, events record.EventRecorder) controller.Config {
 	clients := m.cfg.Clients
-	if m.cfg.As != nil {
+	if m.cfg.As != nil && e.Account != "" {
 		clients = m.cfg.As(e.Account)
 	}
 	return controller.Config{

@@ -18,6 +18,7 @@ import (
 	"github.com/skiff-k8s/skiff/controllers/endpointslicemirroring"
 	"github.com/skiff-k8s/skiff/controllers/ephemeralvolume"
 	"github.com/skiff-k8s/skiff/controllers/garbagecollector"
+	"github.com/skiff-k8s/skiff/controllers/internal/tokensecret"
 	"github.com/skiff-k8s/skiff/controllers/job"
 	"github.com/skiff-k8s/skiff/controllers/namespace"
 	"github.com/skiff-k8s/skiff/controllers/nodeipam"
@@ -42,7 +43,7 @@ type Entry struct {
 	// Name as in upstream's --controllers.
 	Name string
 	// Account is the ServiceAccount in kube-system that it acts as, for which the
-	// standard roles have a system:controller:<account>.
+	// standard roles have a system:controller:<account>. If empty, it uses the manager's clients.
 	Account string
 	// skip says why the configuration does not need it; "" for needed.
 	skip func(c *Config) string
@@ -68,6 +69,16 @@ func Table() []Entry {
 				return nodeipam.New(nodeipam.Config{Config: base, ClusterCIDRs: c.ClusterCIDRs, NodeMasks: c.NodeMasks})
 			}},
 		{Name: "serviceaccount-controller", Account: "service-account-controller", make: plain(serviceaccount.New)},
+		{Name: "serviceaccount-token-controller",
+			skip: func(c *Config) string {
+				if c.SignToken == nil {
+					return "no ServiceAccount signing key is configured"
+				}
+				return ""
+			},
+			make: func(c *Config, base controller.Config) (controller.Controller, error) {
+				return tokensecret.New(tokensecret.Config{Config: base, Sign: c.SignToken, RootCA: c.RootCA})
+			}},
 		{Name: "root-ca-certificate-publisher-controller", Account: "root-ca-cert-publisher",
 			skip: func(c *Config) string {
 				if len(c.RootCA) == 0 {
@@ -111,9 +122,15 @@ func Table() []Entry {
 		{Name: "taint-eviction-controller", Account: "node-controller", make: plain(tainteviction.New)},
 		{Name: "pod-garbage-collector-controller", Account: "pod-garbage-collector", make: plain(podgc.New)},
 		{Name: "ttl-after-finished-controller", Account: "ttl-after-finished-controller", make: plain(ttlafterfinished.New)},
-		{Name: "certificatesigningrequest-approving-controller", Account: "certificate-controller", make: plain(csr.NewApprover)},
+		{Name: "certificatesigningrequest-approving-controller", Account: "certificate-controller",
+			make: func(c *Config, base controller.Config) (controller.Controller, error) {
+				return csr.NewApproverFor(base, c.APIServer)
+			}},
 		// Not among upstream's; its rights are an addon's.
-		{Name: "kubelet-serving-approving-controller", Account: "certificate-controller", make: plain(csr.NewServingApprover)},
+		{Name: "kubelet-serving-approving-controller", Account: "certificate-controller",
+			make: func(c *Config, base controller.Config) (controller.Controller, error) {
+				return csr.NewServingApproverFor(base, c.APIServer)
+			}},
 		{Name: "certificatesigningrequest-signing-controller", Account: "certificate-controller",
 			skip: func(c *Config) string {
 				if c.ClientCA.Certificate == nil && c.ServingCA.Certificate == nil {

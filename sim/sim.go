@@ -58,6 +58,7 @@ type Cluster struct {
 	group  *component.Group
 	nodes  map[string]*hollow
 	load   *load
+	issuer *authn.Issuer
 	log    *slog.Logger
 }
 
@@ -134,7 +135,7 @@ func New(nodes int, log *slog.Logger) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{load: used, Server: server, Caches: caches, group: component.NewGroup(log), nodes: map[string]*hollow{}, log: log}
+	c := &Cluster{load: used, issuer: issuer, Server: server, Caches: caches, group: component.NewGroup(log), nodes: map[string]*hollow{}, log: log}
 	admin, err := c.clients(&user.DefaultInfo{Name: "admin", Groups: []string{user.SystemPrivilegedGroup, user.AllAuthenticated}})
 	if err != nil {
 		return nil, err
@@ -236,7 +237,8 @@ func (c *Cluster) control(ctx context.Context) error {
 		Clients: base, As: as, Discovery: base.Kubernetes.Discovery(),
 		Informers:    inproc.NewInformerFactory(c.Caches, base.Kubernetes, 0),
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.128.0.0/9")}, RootCA: []byte("a CA"),
-		Logger: c.log,
+		SignToken: c.issuer.SignLegacy,
+		Logger:    c.log,
 	})
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/informers"
 
+	"github.com/skiff-k8s/skiff/apiserver/authn"
 	"github.com/skiff-k8s/skiff/cluster"
 	"github.com/skiff-k8s/skiff/controllers"
 	"github.com/skiff-k8s/skiff/controllers/csr"
@@ -45,30 +46,30 @@ var signers = []string{"", "kubelet-serving-", "kubelet-client-", "kube-apiserve
 
 func KubeControllerManagerCommand() *cobra.Command {
 	return component{
-		name: "kube-controller-manager", short: "Run the controllers alone, with upstream's flags",
+		name: "kube-controller-manager", short: "Run a standalone controller manager with upstream's flags",
 		accepted: slices.Concat(delegatedAccepted, versionedAccepted, []others{
-			{"each controller has one worker or as many as it needs", `concurrent-cron-job-syncs concurrent-daemonset-syncs concurrent-deployment-syncs
+			{"worker counts are fixed", `concurrent-cron-job-syncs concurrent-daemonset-syncs concurrent-deployment-syncs
 				concurrent-device-taint-eviction-syncs concurrent-disruption-syncs concurrent-endpoint-syncs concurrent-ephemeralvolume-syncs concurrent-gc-syncs
 				concurrent-horizontal-pod-autoscaler-syncs concurrent-job-syncs concurrent-namespace-syncs concurrent-rc-syncs concurrent-replicaset-syncs
 				concurrent-resource-quota-syncs concurrent-resourceclaim-syncs concurrent-service-endpoint-syncs concurrent-serviceaccount-token-syncs
 				concurrent-statefulset-syncs concurrent-ttl-after-finished-syncs concurrent-validating-admission-policy-status-syncs mirroring-concurrent-service-endpoint-syncs`},
-			{"controllers act on changes; nothing is synced by the clock", `attach-detach-reconcile-sync-period disable-attach-detach-reconcile-sync? min-resync-period namespace-sync-period
+			{"controllers act on changes; there is no periodic resync", `attach-detach-reconcile-sync-period disable-attach-detach-reconcile-sync? min-resync-period namespace-sync-period
 				pvclaimbinder-sync-period resource-quota-sync-period route-reconciliation-period endpoint-updates-batch-period endpointslice-updates-batch-period
 				mirroring-endpointslice-updates-batch-period node-monitor-period controller-start-interval controller-shutdown-timeout`},
 			{"evictions follow the taints of nodes at upstream's default rates", "node-eviction-rate secondary-node-eviction-rate large-cluster-size-threshold unhealthy-zone-threshold node-startup-grace-period"},
-			{"slices hold 100 endpoints and the mirror takes 1000 a subset, upstream's defaults", "max-endpoints-per-slice mirroring-max-endpoints-per-subset"},
+			{"slices hold 100 endpoints and up to 1000 per subset are mirrored, upstream's defaults", "max-endpoints-per-slice mirroring-max-endpoints-per-subset"},
 			{"finished pods are collected beyond upstream's default of 12500", "terminated-pod-gc-threshold"},
 			{"volumes are not recycled", `pv-recycler-increment-timeout-nfs pv-recycler-minimum-timeout-hostpath pv-recycler-minimum-timeout-nfs
 				pv-recycler-pod-template-filepath-hostpath pv-recycler-pod-template-filepath-nfs pv-recycler-timeout-increment-hostpath`},
 			{"volumes are attached by their drivers", "disable-force-detach-on-timeout? flex-volume-plugin-dir enable-dynamic-provisioning?"},
 			{"garbage is always collected", "enable-garbage-collector?"},
 			{"tokens that Secrets hold are not cleaned up", "legacy-service-account-token-clean-up-period"},
-			{"no cloud names its resources by the cluster", "cluster-name configure-cloud-routes?"},
+			{"there is no built-in cloud provider", "cluster-name configure-cloud-routes?"},
 		}),
 		refused: slices.Concat(servingRefused, []others{
 			{"there is no cloud provider", "cloud-provider cloud-config external-cloud-volume-plugin"},
-			{"nodes get ranges of one cluster CIDR a family", "cidr-allocator-type"},
-			{"leases do not migrate", "enable-leader-migration? leader-migration-config"},
+			{"only the range allocator is supported", "cidr-allocator-type"},
+			{"leader migration is not supported", "enable-leader-migration? leader-migration-config"},
 			{"volumes are not provisioned on the host", "enable-hostpath-provisioner?"},
 		}),
 		bind: func(flags *pflag.FlagSet) func(*cobra.Command, *slog.Logger) error {
@@ -91,30 +92,30 @@ func (f *controllerFlags) bind(flags *pflag.FlagSet) {
 	f.election.bind(flags, "kube-controller-manager")
 	f.port.bind(flags, 10257)
 	flags.StringSliceVar(&f.controllers, "controllers", []string{"*"}, "controllers to run: *, NAME, -NAME")
-	flags.BoolVar(&f.ownAccounts, "use-service-account-credentials", false, "each controller acts as its own ServiceAccount")
-	flags.BoolVar(&f.allocate, "allocate-node-cidrs", false, "nodes get ranges of the cluster CIDR")
-	flags.StringSliceVar(&f.clusterCIDRs, "cluster-cidr", nil, "CIDR of pods, one a family")
-	flags.StringSliceVar(&f.serviceCIDRs, "service-cluster-ip-range", nil, "CIDR of cluster IPs, which no node gets a part of")
-	flags.IntVar(&f.mask, "node-cidr-mask-size", 0, "prefix length of a node's range; 0: 24 for IPv4, 64 for IPv6")
-	flags.IntVar(&f.maskV4, "node-cidr-mask-size-ipv4", 0, "that of IPv4 where there are both")
-	flags.IntVar(&f.maskV6, "node-cidr-mask-size-ipv6", 0, "that of IPv6 where there are both")
+	flags.BoolVar(&f.ownAccounts, "use-service-account-credentials", false, "use a separate ServiceAccount for each controller")
+	flags.BoolVar(&f.allocate, "allocate-node-cidrs", false, "allocate node pod CIDRs from the cluster CIDR")
+	flags.StringSliceVar(&f.clusterCIDRs, "cluster-cidr", nil, "pod CIDRs, one per IP family")
+	flags.StringSliceVar(&f.serviceCIDRs, "service-cluster-ip-range", nil, "Service CIDRs, one per IP family")
+	flags.IntVar(&f.mask, "node-cidr-mask-size", 0, "prefix length of each node's pod CIDR (default 24 for IPv4, 64 for IPv6)")
+	flags.IntVar(&f.maskV4, "node-cidr-mask-size-ipv4", 0, "IPv4 prefix length of each node's pod CIDR in a dual-stack cluster")
+	flags.IntVar(&f.maskV6, "node-cidr-mask-size-ipv6", 0, "IPv6 prefix length of each node's pod CIDR in a dual-stack cluster")
 	flags.StringVar(&f.tokenKey, "service-account-private-key-file", "", "key that signs tokens for Secrets")
 	flags.StringVar(&f.rootCA, "root-ca-file", "", "CA that is published to pods")
 	for _, s := range signers {
 		p := &pair{}
 		f.signing[s] = p
 		flags.StringVar(&p.cert, "cluster-signing-"+s+"cert-file", "", "CA that signs certificate requests")
-		flags.StringVar(&p.key, "cluster-signing-"+s+"key-file", "", "its key")
+		flags.StringVar(&p.key, "cluster-signing-"+s+"key-file", "", "private key of the signing CA")
 	}
-	flags.DurationVar(&f.signingDuration, "cluster-signing-duration", 8760*time.Hour, "how long certificates are good")
-	flags.DurationVar(&f.grace, "node-monitor-grace-period", 50*time.Second, "how long a kubelet may be silent")
+	flags.DurationVar(&f.signingDuration, "cluster-signing-duration", 8760*time.Hour, "validity period of signed certificates")
+	flags.DurationVar(&f.grace, "node-monitor-grace-period", 50*time.Second, "time without a heartbeat before a node is marked unreachable")
 	bindAutoscaling(flags, &f.autoscaling)
 }
 
 func bindAutoscaling(flags *pflag.FlagSet, s *podautoscaler.Settings) {
 	const prefix = "horizontal-pod-autoscaler-"
 	*s = podautoscaler.DefaultSettings()
-	flags.DurationVar(&s.SyncPeriod, prefix+"sync-period", s.SyncPeriod, "how often each autoscaler is looked at")
+	flags.DurationVar(&s.SyncPeriod, prefix+"sync-period", s.SyncPeriod, "interval between syncs of each autoscaler")
 	flags.DurationVar(&s.DownscaleStabilization, prefix+"downscale-stabilization", s.DownscaleStabilization, "how long a recommendation keeps the target from shrinking below it")
 	flags.Float64Var(&s.Tolerance, prefix+"tolerance", s.Tolerance, "how far from 1 the ratio of usage and target must be for a change")
 	flags.DurationVar(&s.CPUInitialization, prefix+"cpu-initialization-period", s.CPUInitialization, "how long after a pod's start samples of its CPU may be left out")
@@ -131,10 +132,16 @@ func (f *controllerFlags) config(log *slog.Logger) (cluster.ControllersConfig, e
 	if c.Disabled, err = disabledControllers(f.controllers); err != nil {
 		return none(err)
 	}
-	if f.tokenKey != "" { // such tokens are not issued, but a wrong path is told
-		if _, err := privateKey("service-account-private-key-file", f.tokenKey); err != nil {
+	if f.tokenKey != "" {
+		key, err := privateKey("service-account-private-key-file", f.tokenKey)
+		if err != nil {
 			return none(err)
 		}
+		issuer, err := authn.NewIssuer(authn.IssuerConfig{Key: key})
+		if err != nil {
+			return none(fmt.Errorf("--service-account-private-key-file: %w", err))
+		}
+		c.SignToken = issuer.SignLegacy
 	}
 	if f.rootCA != "" {
 		if c.RootCA, _, err = authorities("root-ca-file", f.rootCA); err != nil {
@@ -248,7 +255,7 @@ var formerNames = map[string]string{
 
 // elsewhere are upstream's controllers that have no counterpart here.
 var elsewhere = strings.Fields(`persistentvolume-attach-detach-controller persistentvolume-expander-controller
-	serviceaccount-token-controller legacy-serviceaccount-token-cleaner-controller
+	legacy-serviceaccount-token-cleaner-controller
 	resourceclaim-controller validatingadmissionpolicy-status-controller service-lb-controller node-route-controller
 	cloud-node-lifecycle-controller storageversion-garbage-collector-controller storage-version-migrator-controller
 	selinux-warning-controller kube-apiserver-serving-clustertrustbundle-publisher-controller
