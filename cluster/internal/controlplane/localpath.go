@@ -17,12 +17,13 @@ import (
 	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/controllers/controller"
 	provisioner "github.com/skiff-k8s/skiff/controllers/localpath"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // newProvisioner makes what provisions local-path volumes. It stands beside the controllers, as
 // external provisioners do, so that it also serves a cluster whose controllers are upstream's.
 func newProvisioner(client kubernetes.Interface, shared func() informers.SharedInformerFactory, log *slog.Logger) component.Component {
-	return component.Func(func(ctx context.Context) error {
+	run := func(ctx context.Context) error {
 		events := record.NewBroadcaster(record.WithContext(ctx))
 		defer events.Shutdown()
 		events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
@@ -35,5 +36,6 @@ func newProvisioner(client kubernetes.Interface, shared func() informers.SharedI
 			return err
 		}
 		return serving.RunWith(ctx, factory, c)
-	})
+	}
+	return component.Func(func(ctx context.Context) error { return panics.Restart(ctx, log, "local-path-provisioner", run) })
 }

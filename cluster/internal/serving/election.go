@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/component/leader"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Election is which Lease a component must hold to be at work.
@@ -27,8 +29,10 @@ type Election struct {
 	Again bool
 }
 
-// Lead runs f while this process holds the Lease; each time anew, with Again.
-func (e Election) Lead(client kubernetes.Interface, log *slog.Logger, f func(context.Context) error) (component.Component, error) {
+// Lead calls run while this process holds the Lease; each time anew, with Again.
+func (e Election) Lead(client kubernetes.Interface, log *slog.Logger, run func(context.Context) error) (component.Component, error) {
+	// Each call of run builds its state from scratch, so a panic need not cost the lease.
+	f := func(ctx context.Context) error { return panics.Restart(ctx, log, cmp.Or(e.Name, "leader"), run) }
 	if e.Off {
 		return component.Func(f), nil
 	}
