@@ -50,7 +50,7 @@ func Table() []Entry {
 		{Name: names.NodeRouteController, Former: "route", Account: "route-controller", Source: "route_controller",
 			skip: func(c *Config) string {
 				if !c.Routes {
-					return "routes are not to be configured"
+					return "route configuration is disabled"
 				}
 				if _, ok := c.Provider.Routes(); !ok {
 					return "the provider has no routes"

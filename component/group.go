@@ -126,7 +126,7 @@ func (g *Group) start(base context.Context, m *member, running context.Context, 
 		case err != nil:
 			m.err = fmt.Errorf("running %s: %w", m.Name, err)
 		case running.Err() == nil:
-			m.err = fmt.Errorf("running %s: it ended without being asked to", m.Name)
+			m.err = fmt.Errorf("running %s: stopped unexpectedly", m.Name)
 		}
 		if m.err != nil {
 			fail(m.err)
@@ -149,7 +149,7 @@ func (g *Group) waitMember(running context.Context, m *member) error {
 	go func() {
 		select {
 		case <-m.done:
-			cancel(errors.New("it ended before it was ready"))
+			cancel(errors.New("stopped before it was ready"))
 		case <-wctx.Done():
 		}
 	}()

@@ -93,7 +93,7 @@ func choose(p Profile, all []framework.Plugin) (chosen, error) {
 			case fixed[n] == pt.name:
 				continue
 			case pt.extends == nil || byName[n] == nil || !pt.extends(byName[n]):
-				return nil, fmt.Errorf("plugins.%s.enabled: %s does nothing there", pt.name, n)
+				return nil, fmt.Errorf("plugins.%s.enabled: %s does not implement this extension point", pt.name, n)
 			case slices.Contains(first, n) || slices.Contains(alone, n):
 				return nil, fmt.Errorf("plugins.%s.enabled: %s is named twice", pt.name, n)
 			case slices.Contains(everywhere, n):
@@ -125,7 +125,7 @@ func keepsFixed(where string, set PluginSet, perPoint map[string]PluginSet) erro
 		if where != "multiPoint" && where != at || !set.disables(n) || slices.Contains(set.Enabled, n) || slices.Contains(perPoint[at].Enabled, n) {
 			continue
 		}
-		return fmt.Errorf("plugins.%s.disabled: %s cannot be disabled: there is no other; enable it again there", where, n)
+		return fmt.Errorf("plugins.%s.disabled: %s cannot be disabled: it has no replacement; add it to the enabled list", where, n)
 	}
 	return nil
 }

@@ -109,11 +109,11 @@ func TestExtensionPoints(t *testing.T) {
 	}{
 		{Profile{Points: map[string]PluginSet{"filter": {Disabled: []string{"NodePort"}}}}, `plugins.filter: there is no plugin "NodePort"; there are `},
 		{Profile{Plugins: PluginSet{Enabled: []string{"Mine"}}}, `plugins.multiPoint: there is no plugin "Mine"; there are `},
-		{Profile{Points: map[string]PluginSet{"filter": {Enabled: []string{"ImageLocality"}}}}, "plugins.filter.enabled: ImageLocality does nothing there"},
+		{Profile{Points: map[string]PluginSet{"filter": {Enabled: []string{"ImageLocality"}}}}, "plugins.filter.enabled: ImageLocality does not implement this extension point"},
 		{Profile{Points: map[string]PluginSet{"filter": {Enabled: []string{"NodePorts", "NodePorts"}}}}, "plugins.filter.enabled: NodePorts is named twice"},
 		{Profile{Points: map[string]PluginSet{"placementScore": {Enabled: []string{"NodePorts"}}}}, "plugins.placementScore: there is no such extension point"},
 		{Profile{Plugins: PluginSet{Enabled: []string{"DynamicResources"}}}, "plugins.multiPoint.enabled: DynamicResources is not available"},
-		{Profile{Points: map[string]PluginSet{"bind": {Disabled: []string{"DefaultBinder"}}}}, "plugins.bind.disabled: DefaultBinder cannot be disabled: there is no other; enable it again there"},
+		{Profile{Points: map[string]PluginSet{"bind": {Disabled: []string{"DefaultBinder"}}}}, "plugins.bind.disabled: DefaultBinder cannot be disabled: it has no replacement; add it to the enabled list"},
 		{Profile{Plugins: PluginSet{Disabled: []string{"*"}}}, "plugins.multiPoint.disabled: DefaultBinder cannot be disabled"},
 	} {
 		_, err := profileOf(tt.profile)

@@ -96,11 +96,11 @@ func requestOf(s *corev1.Service) (request, error) {
 	for _, one := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' }) {
 		a, err := netip.ParseAddr(one)
 		if err != nil {
-			return r, fmt.Errorf("%s: %q is no IP address", field, one)
+			return r, fmt.Errorf("%s: %q is not a valid IP address", field, one)
 		}
 		a = a.Unmap()
 		if !slices.Contains(r.families, familyOf(a)) {
-			return r, fmt.Errorf("%s: %s is of a family that the Service does not have (%v)", field, a, r.families)
+			return r, fmt.Errorf("%s: %s does not match the IP families of the Service (%v)", field, a, r.families)
 		}
 		if slices.ContainsFunc(r.wanted, func(o netip.Addr) bool { return o.Is6() == a.Is6() }) {
 			return r, fmt.Errorf("%s: %s: want at most one address of each family", field, text)
@@ -163,10 +163,10 @@ func one(pools []pool, held map[netip.Addr][]claim, r request, f corev1.IPFamily
 	if i := slices.IndexFunc(r.wanted, func(a netip.Addr) bool { return familyOf(a) == f }); i >= 0 {
 		a := r.wanted[i]
 		if !usable(a, true) {
-			return a, fmt.Errorf("%s is in none of the pools that the Service may have", a)
+			return a, fmt.Errorf("%s is not in any pool available to the Service", a)
 		}
 		if !free(a) && !(slices.Contains(r.addrs, a) && r.winsOver(held[a])) {
-			return a, fmt.Errorf("%s is %s's: %w", a, held[a][0].key, errNoAddress)
+			return a, fmt.Errorf("%s is in use by Service %s: %w", a, held[a][0].key, errNoAddress)
 		}
 		return a, nil
 	}
@@ -196,9 +196,9 @@ func one(pools []pool, held map[netip.Addr][]claim, r request, f corev1.IPFamily
 		}
 	}
 	if !any {
-		return netip.Addr{}, fmt.Errorf("no pool that the Service may have has %s addresses: %w", f, errNoAddress)
+		return netip.Addr{}, fmt.Errorf("no pool available to the Service has %s addresses: %w", f, errNoAddress)
 	}
-	return netip.Addr{}, fmt.Errorf("all %s addresses of the pools that the Service may have are taken: %w", f, errNoAddress)
+	return netip.Addr{}, fmt.Errorf("all %s addresses in the pools available to the Service are taken: %w", f, errNoAddress)
 }
 
 // winsOver tells whether the claim goes before all that it cannot share with.

@@ -53,7 +53,7 @@ func (l loadBalancers) EnsureLoadBalancer(_ context.Context, _ string, s *corev1
 	defer l.p.mu.Unlock()
 	addrs, err := l.p.assign(r)
 	if errors.Is(err, errNoAddress) {
-		return nil, fmt.Errorf("%s: %w", err, cloudapi.NewRetryError("an address is looked for again", retryTaken))
+		return nil, fmt.Errorf("%s: %w", err, cloudapi.NewRetryError("address allocation will be retried", retryTaken))
 	}
 	if err != nil {
 		return nil, err

@@ -95,7 +95,7 @@ func (c *Config) check() error {
 			return fmt.Errorf("%s.name: %q: %s", at, m.Name, strings.Join(errs, "; "))
 		}
 		if slices.ContainsFunc(c.Machines[:i], func(o Machine) bool { return o.Name == m.Name }) {
-			return fmt.Errorf("%s.name: %s is another machine's too", at, m.Name)
+			return fmt.Errorf("%s.name: %s is a duplicate machine name", at, m.Name)
 		}
 		for _, l := range []struct{ field, value string }{{"type", m.Type}, {"zone", m.Zone}, {"region", m.Region}} {
 			if err := labelValue(at+"."+l.field, l.value); err != nil {
@@ -104,7 +104,7 @@ func (c *Config) check() error {
 		}
 		for j, a := range m.Addresses {
 			if _, err := netip.ParseAddr(a); err != nil {
-				return fmt.Errorf("%s.addresses[%d]: %q is no IP address", at, j, a)
+				return fmt.Errorf("%s.addresses[%d]: %q is not a valid IP address", at, j, a)
 			}
 		}
 		for k, v := range m.Labels {
@@ -135,7 +135,7 @@ func (c *Config) pools() ([]pool, error) {
 			return nil, fmt.Errorf("%s.name: %q: %s", at, p.Name, strings.Join(errs, "; "))
 		}
 		if slices.ContainsFunc(c.Pools[:i], func(o PoolConfig) bool { return o.Name == p.Name }) {
-			return nil, fmt.Errorf("%s.name: %s is another pool's too", at, p.Name)
+			return nil, fmt.Errorf("%s.name: %s is a duplicate pool name", at, p.Name)
 		}
 		if len(p.Addresses) == 0 {
 			return nil, fmt.Errorf("%s.addresses: is empty; want a CIDR or FIRST-LAST", at)

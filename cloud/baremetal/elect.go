@@ -235,12 +235,12 @@ func (p *Provider) name(ctx context.Context, g *group, node string) {
 		patch := map[string]any{"metadata": map[string]any{"uid": s.UID, "annotations": map[string]any{NodeAnnotation: node}}}
 		if err := p.patch(ctx, s, patch); err != nil {
 			if ctx.Err() == nil {
-				p.opts.Logger.Warn("name the node of a load balancer", "service", keyOf(s).String(), "node", node, "err", err)
+				p.opts.Logger.Warn("failed to record the announcing node of a load balancer", "service", keyOf(s).String(), "node", node, "err", err)
 			}
 			continue
 		}
 		p.opts.Logger.Info("load balancer is announced", "service", keyOf(s).String(), "node", node, "before", before)
-		p.events.Eventf(s, corev1.EventTypeNormal, "Announced", "Node %s answers for %s", node, joined(ingress(&s.Status.LoadBalancer)))
+		p.events.Eventf(s, corev1.EventTypeNormal, "Announced", "Node %s announces %s", node, joined(ingress(&s.Status.LoadBalancer)))
 	}
 }
 
@@ -266,7 +266,7 @@ func (p *Provider) mendDoubles(ctx context.Context, groups []*group) {
 				continue
 			}
 			if err := panics.Call(p.opts.Logger, ProviderName, func() error { return p.reassign(ctx, s) }); err != nil && ctx.Err() == nil {
-				p.opts.Logger.Warn("give a service another address", "service", keyOf(s).String(), "err", err)
+				p.opts.Logger.Warn("failed to reassign a load balancer address", "service", keyOf(s).String(), "err", err)
 			}
 		}
 	}
@@ -294,7 +294,7 @@ func (p *Provider) reassign(ctx context.Context, s *corev1.Service) error {
 	if slices.Equal(addrs, ingress(&s.Status.LoadBalancer)) {
 		return nil
 	}
-	p.events.Eventf(s, corev1.EventTypeWarning, "AddressTaken", "%s is another Service's", joined(ingress(&s.Status.LoadBalancer)))
+	p.events.Eventf(s, corev1.EventTypeWarning, "AddressTaken", "%s is in use by another Service", joined(ingress(&s.Status.LoadBalancer)))
 	// With the version: the Service may have changed since. Without its annotation it is looked at anew.
 	return p.patch(ctx, s, map[string]any{
 		"metadata": map[string]any{"uid": s.UID, "resourceVersion": s.ResourceVersion, "annotations": map[string]any{NodeAnnotation: nil}},

@@ -49,7 +49,7 @@ func ParseSpan(text string) (Span, error) {
 	}
 	p, err := netip.ParsePrefix(text)
 	if err != nil {
-		return Span{}, fmt.Errorf("%q is no CIDR such as 192.168.1.240/28, nor a range FIRST-LAST", text)
+		return Span{}, fmt.Errorf("%q is not a CIDR such as 192.168.1.240/28 or a range FIRST-LAST", text)
 	}
 	if p != p.Masked() {
 		return Span{}, fmt.Errorf("%s has bits beyond its prefix; write %s, or a range FIRST-LAST", text, p.Masked())
@@ -71,10 +71,10 @@ func ParseSpan(text string) (Span, error) {
 func hostAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(strings.TrimSpace(text))
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%q is no address such as 192.168.1.240", text)
+		return netip.Addr{}, fmt.Errorf("%q is not an IP address such as 192.168.1.240", text)
 	}
 	if a = a.Unmap(); a.IsUnspecified() || a.IsLoopback() || a.IsMulticast() || a.IsLinkLocalUnicast() || a.Zone() != "" {
-		return netip.Addr{}, fmt.Errorf("%s can be no load balancer's address", a)
+		return netip.Addr{}, fmt.Errorf("%s cannot be used as a load balancer address", a)
 	}
 	return a, nil
 }

@@ -136,7 +136,7 @@ func (p *Provider) Run(ctx context.Context) error {
 		return p.setUp
 	}
 	if p.client == nil || p.services == nil {
-		return errors.New("bare metal provider: it runs after Initialize and SetInformers")
+		return errors.New("bare metal provider: Initialize and SetInformers must be called before Run")
 	}
 	if len(p.pools) == 0 {
 		<-ctx.Done()

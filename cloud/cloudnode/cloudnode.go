@@ -100,7 +100,7 @@ func (c *Controller) followAddresses(ctx context.Context) {
 				})
 				if err != nil && ctx.Err() == nil {
 					// The next period tries again.
-					c.cfg.Logger.Warn("follow a node's addresses", "node", n.Name, "err", err)
+					c.cfg.Logger.Warn("failed to update node addresses", "node", n.Name, "err", err)
 				}
 				return nil
 			})
@@ -167,7 +167,7 @@ func (c *Controller) initialize(ctx context.Context, n *corev1.Node) error {
 		return fmt.Errorf("get instance metadata for node %s: %w", n.Name, err)
 	}
 	if meta == nil {
-		c.cfg.Logger.Info("the provider knows nothing of a node, which stays tainted", "node", n.Name)
+		c.cfg.Logger.Info("the provider has no metadata for the node; it stays tainted", "node", n.Name)
 		return nil
 	}
 	// An address that the kubelet was given must be one of the machine's, else the taint stays.
@@ -188,7 +188,7 @@ func (c *Controller) initialize(ctx context.Context, n *corev1.Node) error {
 	c.cfg.Metrics.Observe(metrics.TaintRemovalDelay, age)
 	// At once: the periodic look may be minutes away.
 	if err := c.setAddresses(ctx, got, meta.NodeAddresses); err != nil {
-		c.cfg.Logger.Warn("set a node's addresses", "node", n.Name, "err", err)
+		c.cfg.Logger.Warn("failed to set node addresses", "node", n.Name, "err", err)
 	}
 	c.cfg.Events.Event(n, corev1.EventTypeNormal, "Synced", "Node synced successfully")
 	c.cfg.Metrics.Observe(metrics.InitialNodeSync, c.cfg.Clock.Since(n.CreationTimestamp.Time).Seconds())
@@ -217,9 +217,9 @@ func apply(n *corev1.Node, meta *cloudprovider.InstanceMetadata, log *slog.Logge
 		has, ok := n.Labels[k]
 		switch {
 		case kubernetesLabel.MatchString(k):
-			log.Warn("a label of Kubernetes' own is not the provider's to set", "node", n.Name, "label", k)
+			log.Warn("ignoring a provider label in a reserved Kubernetes namespace", "node", n.Name, "label", k)
 		case ok && has != v:
-			log.Warn("a label that the provider wants is there with another value", "node", n.Name, "label", k)
+			log.Warn("ignoring a provider label that is already set to a different value", "node", n.Name, "label", k)
 		case !ok:
 			want[k] = v
 		}

@@ -85,7 +85,7 @@ func (c *Controller) monitor(ctx context.Context) {
 		group.Go(func() error {
 			if err := panics.Call(c.cfg.Logger, "cloud-node-lifecycle", func() error { return c.look(ctx, n) }); err != nil && ctx.Err() == nil {
 				// The next period tries again.
-				c.cfg.Logger.Warn("look after a node's machine", "node", n.Name, "err", err)
+				c.cfg.Logger.Warn("failed to check the node's instance", "node", n.Name, "err", err)
 			}
 			return nil
 		})
@@ -102,7 +102,7 @@ func shutdownTaint() *corev1.Taint {
 func (c *Controller) look(ctx context.Context, n *corev1.Node) error {
 	if ready(n) {
 		if err := nodehelpers.RemoveTaintOffNode(c.cfg.Client, n.Name, n, shutdownTaint()); err != nil {
-			return fmt.Errorf("take the shutdown taint: %w", err)
+			return fmt.Errorf("remove the shutdown taint: %w", err)
 		}
 		return nil
 	}

@@ -207,7 +207,7 @@ func (c *Controller) reconcile(ctx context.Context) (changed bool, err error) {
 		tells.Go(func() error {
 			routed := len(n.Spec.PodCIDRs) > 0 && !failed[n.Name]
 			if err := panics.Call(c.cfg.Logger, controllerName, func() error { return c.tell(ctx, n, routed) }); err != nil && ctx.Err() == nil {
-				c.cfg.Logger.Warn("tell whether a node has routes", "node", n.Name, "err", err)
+				c.cfg.Logger.Warn("failed to update the NetworkUnavailable condition", "node", n.Name, "err", err)
 			}
 			return nil
 		})

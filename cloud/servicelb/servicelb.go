@@ -71,7 +71,7 @@ func New(cfg Config) (*Controller, error) {
 		known: map[controller.Key]*corev1.Service{}, synced: map[controller.Key][]*corev1.Node{}}
 	c.loop = controller.NewLoop("service", max(1, cfg.Workers), cfg.Clock, cfg.Logger, c.reconcile)
 	c.loop.SetBackoff(leastBackoff, mostBackoff)
-	c.nodeLoop = controller.NewLoop("service's nodes", 1, cfg.Clock, cfg.Logger, c.syncNodes)
+	c.nodeLoop = controller.NewLoop("service-nodes", 1, cfg.Clock, cfg.Logger, c.syncNodes)
 	err := controller.Watch(c.loop, services.Informer(), controller.Handlers[*corev1.Service]{
 		Added: func(s *corev1.Service) {
 			if wants(s) || needsCleanup(s) {
@@ -121,7 +121,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	err := c.sync(ctx, key)
 	var retry *cloudapi.RetryError
 	if errors.As(err, &retry) { // the provider says when
-		c.cfg.Logger.Info("load balancer is looked at again", "service", key.String(), "after", retry.RetryAfter(), "because", err)
+		c.cfg.Logger.Info("load balancer sync will be retried", "service", key.String(), "after", retry.RetryAfter(), "because", err)
 		return retry.RetryAfter(), nil
 	}
 	return 0, err

@@ -218,7 +218,7 @@ func (c *Controller) create(ctx context.Context, cj *batchv1.CronJob, name strin
 			return fmt.Errorf("reading Job %s: %w", name, err)
 		}
 		if !metav1.IsControlledBy(made, cj) {
-			return fmt.Errorf("a Job named %s exists and is not ours", name)
+			return fmt.Errorf("a Job named %s exists and is not controlled by this CronJob", name)
 		}
 	default:
 		c.cfg.Events.Eventf(cj, corev1.EventTypeWarning, "FailedCreate", "Error creating job: %v", err)

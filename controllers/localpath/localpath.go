@@ -215,7 +215,7 @@ func (c *Controller) look(ctx context.Context, node string) (view, error) {
 			c.cfg.Logger.Warn("local-path volumes: a node's report is ignored", "node", node, "err", err)
 		}
 		if v.orders, err = localpath.ReadOrders(v.node.Annotations); err != nil {
-			c.cfg.Logger.Warn("local-path volumes: orders are written anew", "node", node, "err", err)
+			c.cfg.Logger.Warn("local-path volumes: rewriting the invalid orders annotation", "node", node, "err", err)
 		}
 	}
 	claims, err := c.claims.ByIndex(byNode, node)
@@ -311,7 +311,7 @@ func (c *Controller) unselect(ctx context.Context, p *corev1.PersistentVolumeCla
 	delete(next.Annotations, volume.AnnSelectedNode)
 	_, err := c.cfg.Client.CoreV1().PersistentVolumeClaims(p.Namespace).Update(ctx, next, metav1.UpdateOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("having a node chosen again: %w", err)
+		return fmt.Errorf("clearing the selected node: %w", err)
 	}
 	return nil
 }
@@ -368,7 +368,7 @@ func (c *Controller) order(ctx context.Context, v view, o localpath.Orders) erro
 		case err != nil:
 			return fmt.Errorf("reading volume: %w", err)
 		case !ours(pv) || !reclaimable(pv):
-			return fmt.Errorf("having the directory of volume %s removed: %w", name, controller.ErrStale)
+			return fmt.Errorf("requesting removal of the directory of volume %s: %w", name, controller.ErrStale)
 		}
 	}
 	if slices.ContainsFunc(o.Prune, func(n string) bool { return !slices.Contains(v.orders.Prune, n) }) {

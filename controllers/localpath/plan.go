@@ -71,17 +71,17 @@ func refusal(c *corev1.PersistentVolumeClaim, s *storagev1.StorageClass) string 
 	}
 	switch {
 	case s.VolumeBindingMode == nil || *s.VolumeBindingMode != storagev1.VolumeBindingWaitForFirstConsumer:
-		return fmt.Sprintf("volumeBindingMode of StorageClass %s must be WaitForFirstConsumer: the pod's node is where the directory is made", s.Name)
+		return fmt.Sprintf("volumeBindingMode of StorageClass %s must be WaitForFirstConsumer: the directory is created on the pod's node", s.Name)
 	case c.Spec.VolumeMode != nil && *c.Spec.VolumeMode != corev1.PersistentVolumeFilesystem:
 		return fmt.Sprintf("volumeMode %s is not supported: a directory is a Filesystem", *c.Spec.VolumeMode)
 	case c.Spec.Selector != nil:
-		return "selector is not supported by a provisioner that makes the volume"
+		return "selector is not supported for dynamically provisioned volumes"
 	case c.Spec.DataSource != nil || c.Spec.DataSourceRef != nil:
-		return "dataSource is not supported: the directory is made empty"
+		return "dataSource is not supported: new volumes are always empty"
 	case len(s.Parameters) > 0:
-		return fmt.Sprintf("StorageClass %s has parameters, of which there are none", s.Name)
+		return fmt.Sprintf("StorageClass %s has parameters, which this provisioner does not support", s.Name)
 	case len(s.MountOptions) > 0:
-		return fmt.Sprintf("StorageClass %s has mountOptions, which a directory cannot have", s.Name)
+		return fmt.Sprintf("StorageClass %s has mountOptions, which this provisioner does not support", s.Name)
 	}
 	return ""
 }
@@ -141,12 +141,12 @@ func provision(a *actions, v view, w waiting, has map[string]bool) {
 		fail("%s", no)
 	case w.claim.Annotations[volume.AnnSelectedNode] == "": // the scheduler has yet to choose
 	case v.node == nil || v.node.DeletionTimestamp != nil:
-		fail("node %s, chosen for it, is gone", w.claim.Annotations[volume.AnnSelectedNode])
+		fail("selected node %s is gone", w.claim.Annotations[volume.AnnSelectedNode])
 		a.reschedule = append(a.reschedule, w.claim)
 	case v.node.Labels[corev1.LabelHostname] == "":
 		fail("node %s has no label %s", v.node.Name, corev1.LabelHostname)
 	case !v.reported:
-		fail("node %s has not said where it keeps local-path volumes: its skiff node process does not run, or it is not skiff's", v.node.Name)
+		fail("node %s has not reported its local-path directory: its skiff node process is not running, or it is not a skiff node", v.node.Name)
 	case has[name]:
 		a.create = append(a.create, newVolume(name, w, v))
 		a.created = append(a.created, note{w.claim, corev1.EventTypeNormal, "ProvisioningSucceeded", "Successfully provisioned volume " + name})

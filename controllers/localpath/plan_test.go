@@ -82,7 +82,7 @@ func TestPlan(t *testing.T) {
 		{"a node that has gone neither", view{waiting: wait(claim("1", "n")), claimed: some},
 			want{reschedule: "c1", event: `node n, chosen for it, is gone`}},
 		{"a node of others", view{node: node, waiting: wait(claim("1", "n")), claimed: some},
-			want{event: "has not said where it keeps"}},
+			want{event: "has not reported its local-path directory"}},
 		{"no node yet", view{waiting: wait(claim("1", "")), claimed: some}, want{}},
 		{"a node without its name as label", view{node: &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}, reported: true, report: report(), waiting: wait(claim("1", "n")), claimed: some},
 			want{event: "node n has no label kubernetes.io/hostname"}},

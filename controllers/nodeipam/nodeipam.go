@@ -88,7 +88,7 @@ func (c *Controller) added(n *corev1.Node) {
 	for _, s := range has {
 		p, err := parse(s)
 		if err != nil {
-			c.cfg.Logger.Warn("node has a pod CIDR that is none, it is not kept free of others", "controller", c.loop.Name, "node", n.Name, "err", err)
+			c.cfg.Logger.Warn("ignoring an invalid pod CIDR of a node", "controller", c.loop.Name, "node", n.Name, "err", err)
 			continue
 		}
 		parsed = append(parsed, p)
@@ -155,7 +155,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	if err != nil {
 		c.cfg.Events.Eventf(node, corev1.EventTypeNormal, "CIDRNotAvailable", "Node %s status is now: CIDRNotAvailable", node.Name)
 		if !waited {
-			c.cfg.Logger.Warn("node gets no pod CIDR", "controller", c.loop.Name, "node", node.Name, "err", err)
+			c.cfg.Logger.Warn("failed to allocate a pod CIDR", "controller", c.loop.Name, "node", node.Name, "err", err)
 		}
 		return remind, nil
 	}

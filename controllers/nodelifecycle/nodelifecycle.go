@@ -197,7 +197,7 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 	left := h.at.Add(grace).Sub(now)
 	if left <= 0 {
 		if next := silenced(node, now); next != nil {
-			c.cfg.Logger.Info("node is silent", "node", node.Name, "since", h.at)
+			c.cfg.Logger.Info("node stopped sending heartbeats", "node", node.Name, "since", h.at)
 			written, err := c.cfg.Client.CoreV1().Nodes().UpdateStatus(ctx, next, metav1.UpdateOptions{})
 			if err != nil {
 				return 0, ignoreGone(err, "updating node status")

@@ -32,7 +32,7 @@ type disk struct {
 func openDisk(path string) (*disk, error) {
 	// Volumes are open to all users; what is above them is not.
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("make the directory of local-path volumes: %w", err)
+		return nil, fmt.Errorf("create the directory of local-path volumes: %w", err)
 	}
 	// Mount points are compared with the path, which must not go through links then.
 	real, err := filepath.EvalSymlinks(path)
@@ -51,7 +51,7 @@ func openDisk(path string) (*disk, error) {
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("tidy local-path volumes: %w", err), root.Close())
+		return nil, errors.Join(fmt.Errorf("clean up local-path volumes: %w", err), root.Close())
 	}
 	return d, nil
 }
@@ -88,7 +88,7 @@ func (d *disk) List() ([]string, error) {
 // is there may be in use and is left as it is.
 func (d *disk) Make(name string) error {
 	if !localpath.Valid(name) {
-		return fmt.Errorf("make volume %q: not a volume's name", name)
+		return fmt.Errorf("create volume %q: invalid volume name", name)
 	}
 	if _, err := d.root.Lstat(name); err == nil {
 		return nil
@@ -108,7 +108,7 @@ func (d *disk) Make(name string) error {
 		err = d.sync()
 	}
 	if err != nil {
-		return fmt.Errorf("make volume %s: %w", name, err)
+		return fmt.Errorf("create volume %s: %w", name, err)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (d *disk) Prune(name string) error {
 
 func (d *disk) gone(name, what string, do func(string) error) error {
 	if !localpath.Valid(name) {
-		return fmt.Errorf("%s volume %q: not a volume's name", what, name)
+		return fmt.Errorf("%s volume %q: invalid volume name", what, name)
 	}
 	mounted, err := d.mounts.Under(filepath.Join(d.path, name))
 	if err == nil && len(mounted) > 0 {

@@ -131,7 +131,7 @@ func (n *Node) loop(ctx context.Context, kick chan struct{}, do func(localpath.O
 	for {
 		var retry <-chan time.Time
 		if err := panics.Call(n.cfg.Logger, "local-path", func() error { return n.pass(ctx, do, disk) }); err != nil && ctx.Err() == nil {
-			n.cfg.Logger.Warn("local-path volumes: it will be tried again", "err", err, "after", wait)
+			n.cfg.Logger.Warn("failed to sync local-path volumes; retrying", "err", err, "after", wait)
 			retry = n.cfg.Clock.After(wait)
 			wait = min(2*wait, most)
 		} else {

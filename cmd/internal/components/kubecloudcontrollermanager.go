@@ -35,16 +35,16 @@ type cloudFlags struct {
 
 func CloudControllerManagerCommand() *cobra.Command {
 	return component{
-		name: cluster.CloudControllerManager, short: "Run the controllers of a cloud provider alone, with upstream's flags",
+		name: cluster.CloudControllerManager, short: "Run a standalone cloud controller manager with upstream's flags",
 		accepted: slices.Concat(delegatedAccepted, versionedAccepted, []others{
-			{"controllers act on changes; nothing is synced by the clock", "min-resync-period node-sync-period controller-start-interval"},
+			{"controllers act on changes; there is no periodic resync", "min-resync-period node-sync-period controller-start-interval"},
 			{"providers without a cluster id run as well", "allow-untagged-cloud?"},
-			{"node-ipam-controller allocates, which kube-controller-manager runs", "cidr-allocator-type"},
+			{"kube-controller-manager allocates node CIDRs", "cidr-allocator-type"},
 		}),
 		refused: slices.Concat(servingRefused, []others{
-			{"leases do not migrate", "enable-leader-migration? leader-migration-config"},
+			{"leader migration is not supported", "enable-leader-migration? leader-migration-config"},
 			{"volumes are provisioned by their drivers", "external-cloud-volume-plugin"},
-			{"there are no webhooks of providers", `webhooks webhook-bind-address webhook-secure-port webhook-disable-http2-serving? webhook-cert-dir
+			{"provider webhooks are not supported", `webhooks webhook-bind-address webhook-secure-port webhook-disable-http2-serving? webhook-cert-dir
 				webhook-tls-cert-file webhook-tls-private-key-file webhook-tls-cipher-suites webhook-tls-curve-preferences webhook-tls-min-version`},
 		}),
 		bind: func(flags *pflag.FlagSet) func(*cobra.Command, *slog.Logger) error {
@@ -68,19 +68,19 @@ func (f *cloudFlags) bind(flags *pflag.FlagSet) {
 	f.port.bind(flags, 10258)
 	flags.StringSliceVar(&f.controllers, "controllers", []string{"*"}, "controllers to run: *, NAME, -NAME")
 	flags.StringVar(&f.provider, "cloud-provider", "", "the provider: baremetal")
-	flags.StringVar(&f.file, "cloud-config", "", "its configuration file (docs/loadbalancers.md)")
-	flags.StringVar(&f.clusterName, "cluster-name", "kubernetes", "what the provider is told of the cluster")
-	flags.StringSliceVar(&f.clusterCIDRs, "cluster-cidr", nil, "CIDR of pods, one a family")
-	flags.BoolVar(&f.allocate, "allocate-node-cidrs", false, "nodes get ranges of the cluster CIDR, by node-ipam-controller")
-	flags.BoolVar(&f.routes, "configure-cloud-routes", true, "make routes to pod CIDRs where the provider has routes")
-	flags.DurationVar(&f.routesEvery, "route-reconciliation-period", 10*time.Second, "how often all routes are looked at")
-	flags.BoolVar(&f.ownAccounts, "use-service-account-credentials", false, "each controller acts as its own ServiceAccount")
+	flags.StringVar(&f.file, "cloud-config", "", "configuration file of the cloud provider")
+	flags.StringVar(&f.clusterName, "cluster-name", "kubernetes", "cluster name passed to the provider")
+	flags.StringSliceVar(&f.clusterCIDRs, "cluster-cidr", nil, "pod CIDRs, one per IP family")
+	flags.BoolVar(&f.allocate, "allocate-node-cidrs", false, "allocate node pod CIDRs from the cluster CIDR, by node-ipam-controller")
+	flags.BoolVar(&f.routes, "configure-cloud-routes", true, "create routes to pod CIDRs if the provider supports them")
+	flags.DurationVar(&f.routesEvery, "route-reconciliation-period", 10*time.Second, "interval between route syncs")
+	flags.BoolVar(&f.ownAccounts, "use-service-account-credentials", false, "use a separate ServiceAccount for each controller")
 	flags.DurationVar(&f.statusEvery, "node-status-update-frequency", 5*time.Minute, "how often the provider is asked for nodes' addresses")
-	flags.DurationVar(&f.nodeEvery, "node-monitor-period", 5*time.Second, "how often nodes are looked at that are silent")
-	flags.IntVar(&f.services, "concurrent-service-syncs", 1, "load balancers that are looked at at a time")
-	flags.IntVar(&f.nodes, "concurrent-node-syncs", 1, "nodes that are initialized at a time")
-	flags.IntVar(&f.statuses, "concurrent-node-status-updates", 1, "nodes whose addresses are asked for at a time")
-	flags.IntVar(&f.lifecycles, "concurrent-node-lifecycle-syncs", 1, "silent nodes that are looked at at a time")
+	flags.DurationVar(&f.nodeEvery, "node-monitor-period", 5*time.Second, "interval between checks of nodes that are not ready")
+	flags.IntVar(&f.services, "concurrent-service-syncs", 1, "number of load balancers synced concurrently")
+	flags.IntVar(&f.nodes, "concurrent-node-syncs", 1, "number of nodes initialized concurrently")
+	flags.IntVar(&f.statuses, "concurrent-node-status-updates", 1, "number of nodes whose addresses are updated concurrently")
+	flags.IntVar(&f.lifecycles, "concurrent-node-lifecycle-syncs", 1, "number of unready nodes checked concurrently")
 }
 
 func (f *cloudFlags) config(log *slog.Logger) (cluster.CloudConfig, error) {

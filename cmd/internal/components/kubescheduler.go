@@ -25,7 +25,7 @@ type schedulerFlags struct {
 
 func KubeSchedulerCommand() *cobra.Command {
 	return component{
-		name: "kube-scheduler", short: "Run a scheduler alone, with upstream's flags",
+		name: "kube-scheduler", short: "Run a standalone scheduler with upstream's flags",
 		accepted: slices.Concat(delegatedAccepted, versionedAccepted, []others{
 			{"pods that cannot be placed are tried again on events and every five minutes", "pod-max-in-unschedulable-pods-duration"},
 		}),
@@ -36,7 +36,7 @@ func KubeSchedulerCommand() *cobra.Command {
 			f.client.bindMaster(flags)
 			f.election.bind(flags, "kube-scheduler")
 			f.port.bind(flags, 10259)
-			flags.StringVar(&f.file, "config", "", "KubeSchedulerConfiguration file; its settings count for more than flags")
+			flags.StringVar(&f.file, "config", "", "KubeSchedulerConfiguration file; its settings override flags")
 			return func(cmd *cobra.Command, log *slog.Logger) error {
 				c, err := f.config(log)
 				if err != nil {
@@ -51,7 +51,7 @@ func KubeSchedulerCommand() *cobra.Command {
 // versionedAccepted are flags of all of upstream's components.
 var versionedAccepted = []others{
 	{"features are at the defaults of the version that is served", "feature-gates emulated-version min-compatibility-version"},
-	{"metrics are served as they are", "allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version"},
+	{"metrics cannot be filtered", "allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version"},
 	{"the component has no such endpoint", "contention-profiling?"},
 }
 
@@ -85,7 +85,7 @@ func (f *schedulerFlags) read(c *cluster.SchedulerConfig) error {
 		return err
 	}
 	if len(file.Extenders) > 0 {
-		return fmt.Errorf("--config: %s: extenders: there are none; use a scheduler of your own for these pods", f.file)
+		return fmt.Errorf("--config: %s: extenders are not supported; use a scheduler of your own for these pods", f.file)
 	}
 	if conn := file.ClientConnection; conn.Kubeconfig != "" || conn.QPS != 0 || conn.Burst != 0 {
 		f.client.kubeconfig = orElse(conn.Kubeconfig, f.client.kubeconfig)
