@@ -28,31 +28,23 @@ type usage struct{ size, inodes int64 }
 // no link, so that no archive can reach outside.
 type extractor struct {
 	tree  *tree
-	root  int
 	usage usage
 
 	dirFD   int // the directory of the last entry, often the next one's too
 	dirPath string
-	times   []dirTime
-}
-
-type dirTime struct {
-	path  string
-	mtime time.Time
+	dirTime unix.Timespec // restored on leaving: creating entries changes it
 }
 
 // extract unpacks the tar stream into the directory root, as one overlay layer
 // above lower (nearest first).
 func extract(r io.Reader, root string, lower []string) (usage, error) {
-	fd, err := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	t, err := newTree(root, lower)
 	if err != nil {
-		return usage{}, fmt.Errorf("open %s: %w", root, err)
+		return usage{}, err
 	}
-	x := &extractor{tree: newTree(root, lower), root: fd, dirFD: -1}
-	defer func() {
-		x.closeDir()
-		_ = unix.Close(fd)
-	}()
+	defer t.close()
+	x := &extractor{tree: t, dirFD: -1}
+	defer func() { _ = x.closeDir() }()
 	tr := tar.NewReader(r)
 	for {
 		h, err := tr.Next()
@@ -63,13 +55,19 @@ func extract(r io.Reader, root string, lower []string) (usage, error) {
 			return usage{}, fmt.Errorf("read archive: %w", err)
 		}
 		if err := x.entry(h, tr); err != nil {
-			return usage{}, fmt.Errorf("entry %q: %w", h.Name, err)
+			return usage{}, fmt.Errorf("entry %.256q: %w", h.Name, err)
 		}
 	}
-	return x.usage, x.setDirTimes()
+	return x.usage, x.closeDir()
 }
 
 func (x *extractor) entry(h *tar.Header, r io.Reader) error {
+	if h.Typeflag == tar.TypeXGlobalHeader {
+		return nil
+	}
+	if len(h.Name) > unix.PathMax || len(h.Linkname) > unix.PathMax {
+		return unix.ENAMETOOLONG
+	}
 	// As rooted: leading slashes and ".." at the top mean the top.
 	name := strings.TrimPrefix(path.Clean("/"+h.Name), "/")
 	if name == "" {
@@ -79,83 +77,103 @@ func (x *extractor) entry(h *tar.Header, r io.Reader) error {
 		return nil
 	}
 	dir, base := path.Split(name)
-	parent, err := x.tree.resolve(path.Clean("/" + dir))
+	parent, err := x.tree.resolve(dir)
 	if err != nil {
-		return err
-	}
-	if err := x.openDir(parent); err != nil {
 		return err
 	}
 	switch {
 	case base == whiteoutOpaque:
-		return x.setOpaque(parent)
+		if parent.layer == ownLayer && parent.kind != unix.S_IFDIR {
+			return nil // a file hides the lower directory already
+		}
+		return x.setOpaque(parent.path)
 	case strings.HasPrefix(base, whiteoutMeta):
 		return nil
 	case strings.HasPrefix(base, whiteoutPrefix):
 		return x.whiteout(parent, strings.TrimPrefix(base, whiteoutPrefix))
 	}
-	return x.node(parent, base, h, r)
-}
-
-func (x *extractor) whiteout(parent, base string) error {
-	if base == "" || base == "." || base == ".." {
-		return errors.New("whiteout of nothing")
-	}
-	if err := x.clear(parent, base); err != nil {
+	if err := x.openDir(parent.path); err != nil {
 		return err
 	}
+	defer x.tree.forget(path.Join(parent.path, base))
+	if h.Typeflag == tar.TypeLink {
+		return x.hardLink(parent.path, base, h)
+	}
+	return x.node(parent.path, base, h, r)
+}
+
+// whiteout hides what lower layers have under a name. This layer's own entry stays, whether it
+// comes before or after the whiteout (OCI image spec, "Whiteouts").
+func (x *extractor) whiteout(parent node, base string) error {
+	if base == "" || base == "." || base == ".." {
+		return errors.New("invalid whiteout name")
+	}
+	n, err := x.tree.lookup(parent, base)
+	switch {
+	case err != nil:
+		return err
+	case n.layer == ownLayer && n.kind == unix.S_IFDIR:
+		return x.setOpaque(n.path)
+	case n.layer == ownLayer, n.layer == noLayer:
+		return nil
+	}
+	if err := x.openDir(parent.path); err != nil {
+		return err
+	}
+	x.tree.forget(n.path)
 	if err := unix.Mknodat(x.dirFD, base, unix.S_IFCHR, 0); err != nil {
-		return fmt.Errorf("make whiteout: %w", err)
+		return fmt.Errorf("create whiteout: %w", err)
 	}
 	return nil
 }
 
 func (x *extractor) setOpaque(dir string) error {
-	if err := unix.Setxattr(procPath(x.dirFD, "."), "trusted.overlay.opaque", []byte("y"), 0); err != nil {
-		return fmt.Errorf("mark %s opaque: %w", dir, err)
+	if err := x.openDir(dir); err != nil {
+		return err
+	}
+	x.tree.forget(dir)
+	return markOpaque(x.dirFD, ".")
+}
+
+func markOpaque(dirFD int, base string) error {
+	if err := unix.Lsetxattr(procPath(dirFD, base), opaqueXattr, []byte("y"), 0); err != nil {
+		return fmt.Errorf("mark directory opaque: %w", err)
 	}
 	return nil
 }
 
 // node creates what the entry describes.
 func (x *extractor) node(parent, base string, h *tar.Header, r io.Reader) error {
-	full := path.Join(parent, base)
-	wasWhiteout, err := x.makeRoom(parent, base, h.Typeflag == tar.TypeDir)
+	replaced, err := x.makeRoom(parent, base, h.Typeflag == tar.TypeDir)
 	if err != nil {
 		return err
 	}
 	switch h.Typeflag {
 	case tar.TypeDir:
 		if err := unix.Mkdirat(x.dirFD, base, 0o700); err != nil && !errors.Is(err, unix.EEXIST) {
-			return fmt.Errorf("make directory: %w", err)
+			return fmt.Errorf("create directory: %w", err)
 		}
-		if wasWhiteout {
+		if replaced {
 			// What a lower layer has under this name stays deleted.
-			if err := unix.Setxattr(procPath(x.dirFD, base), "trusted.overlay.opaque", []byte("y"), 0); err != nil {
-				return fmt.Errorf("mark opaque: %w", err)
+			if err := markOpaque(x.dirFD, base); err != nil {
+				return err
 			}
 		}
-		x.times = append(x.times, dirTime{full, h.ModTime})
-	case tar.TypeReg:
+	case tar.TypeReg, tar.TypeGNUSparse:
 		if err := x.file(base, r); err != nil {
 			return err
 		}
 		x.usage.size += h.Size
 	case tar.TypeSymlink:
 		if err := unix.Symlinkat(h.Linkname, x.dirFD, base); err != nil {
-			return fmt.Errorf("make symbolic link: %w", err)
+			return fmt.Errorf("create symbolic link: %w", err)
 		}
-		x.tree.forget()
-	case tar.TypeLink:
-		return x.hardLink(parent, base, h)
 	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo:
 		kind := map[byte]uint32{tar.TypeChar: unix.S_IFCHR, tar.TypeBlock: unix.S_IFBLK, tar.TypeFifo: unix.S_IFIFO}[h.Typeflag]
 		dev := unix.Mkdev(uint32(h.Devmajor), uint32(h.Devminor))
 		if err := unix.Mknodat(x.dirFD, base, kind|0o600, int(dev)); err != nil {
-			return fmt.Errorf("make device: %w", err)
+			return fmt.Errorf("create device: %w", err)
 		}
-	case tar.TypeXGlobalHeader:
-		return nil
 	default:
 		return fmt.Errorf("type %q is not supported", h.Typeflag)
 	}
@@ -182,30 +200,40 @@ func (x *extractor) file(base string, r io.Reader) error {
 // hardLink links to a file of this layer, or copies a lower layer's.
 func (x *extractor) hardLink(parent, base string, h *tar.Header) error {
 	dir, targetBase := path.Split(path.Clean("/" + h.Linkname))
-	targetDir, err := x.tree.resolve(path.Clean(dir))
+	targetDir, err := x.tree.resolve(dir)
 	if err != nil {
 		return err
 	}
-	target := path.Join(targetDir, targetBase)
-	if x.tree.here(target) {
-		if err := unix.Linkat(x.root, strings.TrimPrefix(target, "/"), x.dirFD, base, 0); err != nil {
-			return fmt.Errorf("make hard link to %s: %w", target, err)
-		}
+	target, err := x.tree.lookup(targetDir, targetBase)
+	switch {
+	case err != nil:
+		return err
+	case target.layer == noLayer:
+		return fmt.Errorf("hard link target %q is not in the image", h.Linkname)
+	case target.path == path.Join(parent, base):
 		return nil
 	}
-	src, ok := x.tree.below(target)
-	if !ok {
-		return fmt.Errorf("hard link to %s, which no layer has", h.Linkname)
+	if _, err := x.makeRoom(parent, base, false); err != nil {
+		return err
 	}
-	n, err := copyUp(src, x.dirFD, base)
-	x.usage.size += n
-	x.usage.inodes++
-	return err
+	err = x.tree.at(target.layer, target.path, func(dirFD int, name string) error {
+		if target.layer == ownLayer {
+			return unix.Linkat(dirFD, name, x.dirFD, base, 0)
+		}
+		n, err := copyUp(procPath(dirFD, name), x.dirFD, base)
+		x.usage.size += n
+		x.usage.inodes++
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("create hard link to %s: %w", target.path, err)
+	}
+	return nil
 }
 
-// makeRoom removes what is in the way of a new entry and says whether that was
-// a whiteout. A directory over a directory keeps its content.
-func (x *extractor) makeRoom(parent, base string, dir bool) (whiteout bool, err error) {
+// makeRoom removes what is in the way of a new entry and reports whether there
+// was anything. A directory over a directory keeps its content.
+func (x *extractor) makeRoom(parent, base string, dir bool) (replaced bool, err error) {
 	var st unix.Stat_t
 	err = unix.Fstatat(x.dirFD, base, &st, unix.AT_SYMLINK_NOFOLLOW)
 	if errors.Is(err, unix.ENOENT) {
@@ -218,19 +246,17 @@ func (x *extractor) makeRoom(parent, base string, dir bool) (whiteout bool, err 
 	if kind == unix.S_IFDIR && dir {
 		return false, nil
 	}
-	return kind == unix.S_IFCHR && st.Rdev == 0, x.clear(parent, base)
+	return true, x.clear(parent, base)
 }
 
 func (x *extractor) clear(parent, base string) error {
 	err := unix.Unlinkat(x.dirFD, base, 0)
 	if errors.Is(err, unix.EISDIR) || errors.Is(err, unix.EPERM) {
-		x.tree.forget()
 		err = os.RemoveAll(procPath(x.dirFD, base))
 	}
 	if err != nil && !errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("replace %s: %w", path.Join(parent, base), err)
 	}
-	x.tree.forget()
 	return nil
 }
 
@@ -240,59 +266,58 @@ func (x *extractor) openDir(dir string) error {
 	if x.dirFD >= 0 && x.dirPath == dir {
 		return nil
 	}
-	fd, err := x.openBeneath(dir)
-	if errors.Is(err, unix.ENOENT) {
+	fd, err := x.tree.openDir(ownLayer, dir)
+	if dir != "/" && (errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR)) {
 		if err := x.imply(dir); err != nil {
 			return err
 		}
-		fd, err = x.openBeneath(dir)
+		fd, err = x.tree.openDir(ownLayer, dir)
 	}
 	if err != nil {
 		return fmt.Errorf("open directory %s: %w", dir, err)
 	}
-	x.closeDir()
-	x.dirFD, x.dirPath = fd, dir
-	return nil
-}
-
-func (x *extractor) openBeneath(dir string) (int, error) {
-	rel := strings.TrimPrefix(dir, "/")
-	if rel == "" {
-		rel = "."
-	}
-	return unix.Openat2(x.root, rel, &unix.OpenHow{
-		Flags:   unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC,
-		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS,
-	})
+	var st unix.Stat_t
+	err = errors.Join(x.closeDir(), unix.Fstat(fd, &st))
+	x.dirFD, x.dirPath, x.dirTime = fd, dir, st.Mtim
+	return err
 }
 
 // imply creates a directory that the archive uses but does not list.
 func (x *extractor) imply(dir string) error {
-	if dir == "/" {
-		return nil
-	}
-	if err := x.openDir(path.Dir(dir)); err != nil {
+	parent, base := path.Dir(dir), path.Base(dir)
+	if err := x.openDir(parent); err != nil {
 		return err
 	}
-	base := path.Base(dir)
-	if err := unix.Mkdirat(x.dirFD, base, 0o755); err != nil && !errors.Is(err, unix.EEXIST) {
-		return fmt.Errorf("make directory %s: %w", dir, err)
+	n, err := x.tree.resolve(dir)
+	if err != nil {
+		return err
 	}
-	x.usage.inodes++
-	if src, ok := x.tree.below(dir); ok {
-		return copyAttributes(src, x.dirFD, base)
+	if n.layer == ownLayer {
+		return fmt.Errorf("%s: %w", dir, unix.ENOTDIR)
 	}
-	if err := unix.Fchmodat(x.dirFD, base, 0o755, 0); err != nil { // whatever the umask is
-		return fmt.Errorf("set mode of %s: %w", dir, err)
+	if err := x.node(parent, base, &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755}, nil); err != nil {
+		return err
 	}
-	return nil
+	x.tree.cache[dir] = node{path: dir, layer: ownLayer, kind: unix.S_IFDIR, lower: n.lower}
+	if n.kind != unix.S_IFDIR {
+		return nil
+	}
+	return x.tree.at(n.layer, dir, func(dirFD int, name string) error {
+		return copyAttributes(procPath(dirFD, name), x.dirFD, base)
+	})
 }
 
-func (x *extractor) closeDir() {
-	if x.dirFD >= 0 {
-		_ = unix.Close(x.dirFD)
-		x.dirFD = -1
+func (x *extractor) closeDir() error {
+	if x.dirFD < 0 {
+		return nil
 	}
+	err := unix.UtimesNanoAt(x.dirFD, ".", []unix.Timespec{x.dirTime, x.dirTime}, 0)
+	_ = unix.Close(x.dirFD)
+	x.dirFD = -1
+	if err != nil {
+		return fmt.Errorf("set time of %s: %w", x.dirPath, err)
+	}
+	return nil
 }
 
 // attributes sets owner, mode, xattrs and times of the entry in the current
@@ -303,6 +328,7 @@ func (x *extractor) attributes(base string, h *tar.Header) error {
 		if err := x.openDir("/"); err != nil {
 			return err
 		}
+		x.dirTime = unix.NsecToTimespec(h.ModTime.UnixNano())
 	}
 	if err := unix.Fchownat(x.dirFD, base, h.Uid, h.Gid, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return fmt.Errorf("set owner: %w", err)
@@ -323,17 +349,6 @@ func (x *extractor) attributes(base string, h *tar.Header) error {
 		}
 	}
 	return setTimes(x.dirFD, base, h.ModTime)
-}
-
-// setDirTimes runs last: creating entries changes a directory's time.
-func (x *extractor) setDirTimes() error {
-	for _, d := range x.times {
-		err := setTimes(x.root, strings.TrimPrefix(d.path, "/"), d.mtime)
-		if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENOTDIR) {
-			return fmt.Errorf("directory %s: %w", d.path, err)
-		}
-	}
-	return nil
 }
 
 func setTimes(dirFD int, base string, t time.Time) error {

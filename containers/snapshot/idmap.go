@@ -53,7 +53,7 @@ func (l *Layers) Mappable(usernsPath string) error {
 // mapped binds source at target as the namespace sees it.
 func mapped(source, target string, userns int) error {
 	if err := os.MkdirAll(target, 0o700); err != nil {
-		return fmt.Errorf("make mount point: %w", err)
+		return fmt.Errorf("create mount point: %w", err)
 	}
 	fd, err := cloneMapped(source, userns)
 	if err != nil {

@@ -3,14 +3,17 @@ package snapshot
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
 // maxOptions is what mount(2) takes as options: one page, with its final zero.
@@ -31,7 +34,7 @@ func (l *Layers) Mount(chain []digest.Digest, writable, target string) error {
 	if writable == "" && len(lower) == 1 {
 		// overlayfs without an upper wants two layers at least.
 		if err := os.MkdirAll(target, 0o755); err != nil {
-			return fmt.Errorf("make mount point: %w", err)
+			return fmt.Errorf("create mount point: %w", err)
 		}
 		return l.bind(filepath.Join(l.root, lower[0]), target)
 	}
@@ -44,25 +47,41 @@ func mountOverlay(root string, lower []string, writable, target string) error {
 		return errors.New("an image without layers cannot be mounted")
 	}
 	if err := os.MkdirAll(target, 0o755); err != nil {
-		return fmt.Errorf("make mount point: %w", err)
+		return fmt.Errorf("create mount point: %w", err)
 	}
-	options, flags := "lowerdir="+strings.Join(lower, ":"), uintptr(0)
+	dirs, flags := slices.Clone(lower), uintptr(0)
 	if writable == "" {
 		flags = unix.MS_RDONLY
 	} else {
 		upper, work := filepath.Join(writable, "upper"), filepath.Join(writable, "work")
 		for _, dir := range []string{upper, work} {
 			if err := os.MkdirAll(dir, 0o755); err != nil {
-				return fmt.Errorf("make writable layer: %w", err)
+				return fmt.Errorf("create writable layer: %w", err)
 			}
 		}
 		if err := copyRootAttributes(filepath.Join(root, lower[0]), upper); err != nil {
 			return err
 		}
-		options += ",upperdir=" + upper + ",workdir=" + work
+		dirs = append(dirs, upper, work)
+	}
+	options := overlayOptions(dirs, len(lower))
+	if len(options) > maxOptions || strings.ContainsAny(writable, `,:\`) {
+		// File descriptor numbers are short and contain no separators.
+		for i, dir := range dirs {
+			if i < len(lower) {
+				dir = filepath.Join(root, dir)
+			}
+			fd, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+			if err != nil {
+				return fmt.Errorf("open layer %s: %w", dir, err)
+			}
+			defer unix.Close(fd)
+			dirs[i] = strconv.Itoa(fd)
+		}
+		root, options = "/proc/self/fd", overlayOptions(dirs, len(lower))
 	}
 	if len(options) > maxOptions {
-		return fmt.Errorf("%d layers with %d bytes of mount options; the kernel takes %d: shorten the data directory's path", len(lower), len(options), maxOptions)
+		return fmt.Errorf("cannot mount %d layers: rebuild the image with fewer layers", len(lower))
 	}
 	return inDirectory(root, func() error {
 		if err := unix.Mount("overlay", target, "overlay", flags, options); err != nil {
@@ -70,6 +89,15 @@ func mountOverlay(root string, lower []string, writable, target string) error {
 		}
 		return nil
 	})
+}
+
+// overlayOptions takes the lower directories, followed by the upper and work directories if any.
+func overlayOptions(dirs []string, lower int) string {
+	options := "lowerdir=" + strings.Join(dirs[:lower], ":")
+	if len(dirs) > lower {
+		options += ",upperdir=" + dirs[lower] + ",workdir=" + dirs[lower+1]
+	}
+	return options
 }
 
 func (l *Layers) bind(source, target string) error {
@@ -142,36 +170,5 @@ func IsMountPoint(path string) (bool, error) {
 
 // Usage counts the bytes on disk and inodes under a directory, each inode once.
 func Usage(dir string) (bytes, inodes uint64, err error) {
-	type inode struct{ dev, ino uint64 }
-	seen := map[inode]bool{}
-	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		var st unix.Stat_t
-		if err := unix.Lstat(path, &st); err != nil {
-			if errors.Is(err, unix.ENOENT) {
-				return nil
-			}
-			return err
-		}
-		inodes++
-		if st.Nlink > 1 && !d.IsDir() {
-			key := inode{uint64(st.Dev), st.Ino}
-			if seen[key] {
-				inodes--
-				return nil
-			}
-			seen[key] = true
-		}
-		bytes += uint64(st.Blocks) * 512
-		return nil
-	})
-	if err != nil {
-		return 0, 0, fmt.Errorf("measure %s: %w", dir, err)
-	}
-	return bytes, inodes, nil
+	return fstree.Usage(dir)
 }

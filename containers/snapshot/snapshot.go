@@ -49,7 +49,7 @@ type Layers struct {
 // NewLayers opens the directory, removing what an interrupted unpacking left.
 func NewLayers(root string) (*Layers, error) {
 	if err := os.MkdirAll(root, 0o700); err != nil {
-		return nil, fmt.Errorf("make layer directory: %w", err)
+		return nil, fmt.Errorf("create layer directory: %w", err)
 	}
 	entries, err := os.ReadDir(root)
 	if err != nil {
@@ -148,11 +148,7 @@ func (l *Layers) unpack(ctx context.Context, layer *Layer, below []digest.Digest
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			_ = os.RemoveAll(tmp)
-		}
-	}()
+	defer func() { _ = os.RemoveAll(tmp) }() // on success it has been renamed
 	if err := os.Chmod(tmp, 0o700); err != nil {
 		return err
 	}

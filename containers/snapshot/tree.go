@@ -3,176 +3,167 @@ package snapshot
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
-// tree sees a layer and those below it as overlayfs will show them.
+const (
+	opaqueXattr = "trusted.overlay.opaque"
+	maxLinks    = 40   // symbolic links in one path, as in the kernel
+	maxElements = 4096 // elements of one path, those of its links included
+	maxCached   = 4096
+	noLayer     = -1
+	ownLayer    = 0
+)
+
+// tree sees a layer and those below it as overlayfs will show them. Every access goes through
+// openDir, so a mistake in this model can select the wrong file of the image but none outside it.
 type tree struct {
-	layers   []string // this layer, then the nearest below
-	resolved map[string]string
+	roots []int // this layer, then the nearest below
+	root  node
+	cache map[string]node // has the ancestors of every path that it has
 }
 
-func newTree(root string, lower []string) *tree {
-	t := &tree{layers: append([]string{root}, lower...)}
-	t.forget()
-	return t
+// node is what the merged layers have at a path.
+type node struct {
+	path  string // rooted, without links among its directories
+	layer int    // the topmost layer that has it, or noLayer
+	kind  uint32 // S_IFMT bits
+	link  string // target of a symbolic link
+	lower []int  // lower layers whose content shows in this directory
 }
 
-// forget drops what is known of names; called when a link appears or a
-// directory goes.
-func (t *tree) forget() { t.resolved = map[string]string{"/": "/"} }
-
-// resolve follows the symbolic links in a rooted directory path, keeping to
-// the root, and returns a path without links. What does not exist yet is
-// taken as it is.
-func (t *tree) resolve(dir string) (string, error) {
-	return t.follow(dir, 0)
-}
-
-func (t *tree) follow(dir string, depth int) (string, error) {
-	if r, ok := t.resolved[dir]; ok {
-		return r, nil
-	}
-	if depth > 40 {
-		return "", fmt.Errorf("%s: too many symbolic links", dir)
-	}
-	parent, err := t.follow(path.Dir(dir), depth)
-	if err != nil {
-		return "", err
-	}
-	full := path.Join(parent, path.Base(dir))
-	out := full
-	if link, ok := t.link(full); ok {
-		if !path.IsAbs(link) {
-			link = path.Join(parent, link)
-		}
-		if out, err = t.follow(path.Clean("/"+link), depth+1); err != nil {
-			return "", err
-		}
-	}
-	t.resolved[dir] = out
-	return out, nil
-}
-
-// link returns the target of a symbolic link, as the topmost layer that has
-// the name decides. p's directories hold no links.
-func (t *tree) link(p string) (string, bool) {
-	for _, root := range t.layers {
-		target, err := os.Readlink(filepath.Join(root, p))
-		if err == nil {
-			return target, true
-		}
-		if !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ENOTDIR) {
-			return "", false // something else by that name
-		}
-	}
-	return "", false
-}
-
-// here says whether this layer has the path.
-func (t *tree) here(p string) bool {
-	st, err := os.Lstat(filepath.Join(t.layers[0], p))
-	return err == nil && !isWhiteout(st)
-}
-
-// below finds the path in the layers beneath.
-func (t *tree) below(p string) (string, bool) {
-	for _, root := range t.layers[1:] {
-		full := filepath.Join(root, p)
-		st, err := os.Lstat(full)
-		if err == nil {
-			return full, !isWhiteout(st)
-		}
-	}
-	return "", false
-}
-
-func isWhiteout(st os.FileInfo) bool {
-	sys, ok := st.Sys().(*syscall.Stat_t)
-	return ok && st.Mode()&os.ModeCharDevice != 0 && sys.Rdev == 0
-}
-
-// copyUp copies a regular file or link of a lower layer into an open directory.
-func copyUp(src string, dirFD int, base string) (int64, error) {
-	st, err := os.Lstat(src)
-	if err != nil {
-		return 0, err
-	}
-	switch {
-	case st.Mode()&os.ModeSymlink != 0:
-		target, err := os.Readlink(src)
+func newTree(root string, lower []string) (*tree, error) {
+	t := &tree{root: node{path: "/", kind: unix.S_IFDIR}, cache: map[string]node{}}
+	for i, dir := range append([]string{root}, lower...) {
+		fd, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err != nil {
-			return 0, err
+			t.close()
+			return nil, fmt.Errorf("open %s: %w", dir, err)
 		}
-		if err := unix.Symlinkat(target, dirFD, base); err != nil {
-			return 0, fmt.Errorf("copy link: %w", err)
+		t.roots = append(t.roots, fd)
+		if i != ownLayer {
+			t.root.lower = append(t.root.lower, i)
 		}
-		return 0, copyAttributes(src, dirFD, base)
-	case !st.Mode().IsRegular():
-		return 0, errors.New("hard link to something that is no file")
 	}
-	in, err := os.Open(src)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = in.Close() }()
-	fd, err := unix.Openat(dirFD, base, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
-	if err != nil {
-		return 0, fmt.Errorf("create file: %w", err)
-	}
-	out := os.NewFile(uintptr(fd), base)
-	n, err := io.Copy(out, in)
-	if cerr := out.Close(); err == nil {
-		err = cerr
-	}
-	if err != nil {
-		return n, fmt.Errorf("copy file: %w", err)
-	}
-	return n, copyAttributes(src, dirFD, base)
+	return t, nil
 }
 
-// copyAttributes gives an entry the owner, mode, xattrs and time of src.
-func copyAttributes(src string, dirFD int, base string) error {
-	var st unix.Stat_t
-	if err := unix.Lstat(src, &st); err != nil {
-		return fmt.Errorf("stat %s: %w", src, err)
+func (t *tree) close() {
+	for _, fd := range t.roots {
+		_ = unix.Close(fd)
 	}
-	if err := unix.Fchownat(dirFD, base, int(st.Uid), int(st.Gid), unix.AT_SYMLINK_NOFOLLOW); err != nil {
-		return fmt.Errorf("set owner: %w", err)
+}
+
+// openDir opens a rooted directory path in one layer. The kernel follows no link on the way.
+func (t *tree) openDir(layer int, dir string) (int, error) {
+	return unix.Openat2(t.roots[layer], "."+dir, &unix.OpenHow{
+		Flags:   unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC,
+		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS,
+	})
+}
+
+// at calls f with the open parent directory and the name of a path in one layer. f must not
+// follow a link at that name.
+func (t *tree) at(layer int, p string, f func(dirFD int, base string) error) error {
+	fd, err := t.openDir(layer, path.Dir(p))
+	if err != nil {
+		return err
 	}
-	if st.Mode&unix.S_IFMT != unix.S_IFLNK {
-		if err := unix.Fchmodat(dirFD, base, st.Mode&0o7777, 0); err != nil {
-			return fmt.Errorf("set mode: %w", err)
+	defer unix.Close(fd)
+	return f(fd, path.Join(".", path.Base(p)))
+}
+
+// forget drops what is known of a path that has changed, and of everything below it.
+func (t *tree) forget(p string) {
+	if _, ok := t.cache[p]; ok {
+		clear(t.cache)
+	}
+}
+
+// resolve follows the symbolic links in a directory path, keeping to the root.
+// What does not exist yet is taken as it is.
+func (t *tree) resolve(dir string) (node, error) {
+	if len(t.cache) > maxCached {
+		clear(t.cache)
+	}
+	stack := []node{t.root}
+	for links, elements := 0, 0; dir != ""; elements++ {
+		if links > maxLinks || elements > maxElements {
+			return node{}, errors.New("too many levels of symbolic links")
 		}
-	}
-	names := make([]byte, 64<<10)
-	n, err := unix.Llistxattr(src, names)
-	if err != nil && !errors.Is(err, unix.ENOTSUP) {
-		return fmt.Errorf("list xattrs of %s: %w", src, err)
-	}
-	value := make([]byte, 64<<10)
-	for _, name := range strings.Split(strings.TrimRight(string(names[:max(n, 0)]), "\x00"), "\x00") {
-		if name == "" || strings.HasPrefix(name, "trusted.overlay.") {
+		var name string
+		name, dir, _ = strings.Cut(dir, "/")
+		switch name {
+		case "", ".":
+			continue
+		case "..":
+			stack = stack[:max(len(stack)-1, 1)]
 			continue
 		}
-		vn, err := unix.Lgetxattr(src, name, value)
-		if err != nil {
-			return fmt.Errorf("read xattr %s: %w", name, err)
+		parent := stack[len(stack)-1]
+		n, ok := t.cache[path.Join(parent.path, name)]
+		if !ok {
+			var err error
+			if n, err = t.lookup(parent, name); err != nil {
+				return node{}, err
+			}
+			t.cache[n.path] = n
 		}
-		if err := unix.Lsetxattr(procPath(dirFD, base), name, value[:vn], 0); err != nil && !errors.Is(err, unix.ENOTSUP) {
-			return fmt.Errorf("set xattr %s: %w", name, err)
+		if n.kind != unix.S_IFLNK {
+			stack = append(stack, n)
+			continue
+		}
+		links++
+		dir = n.link + "/" + dir
+		if path.IsAbs(n.link) {
+			stack = stack[:1]
 		}
 	}
-	ts := []unix.Timespec{st.Mtim, st.Mtim}
-	if err := unix.UtimesNanoAt(dirFD, base, ts, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-		return fmt.Errorf("set time: %w", err)
+	return stack[len(stack)-1], nil
+}
+
+// lookup finds a name in a directory. Only directories merge: a whiteout, any other file or an
+// opaque directory hides the layers below it.
+func (t *tree) lookup(dir node, name string) (node, error) {
+	n := node{path: path.Join(dir.path, name), layer: noLayer}
+	for _, layer := range append([]int{ownLayer}, dir.lower...) {
+		hides := false
+		err := t.at(layer, n.path, func(dirFD int, base string) error {
+			var st unix.Stat_t
+			if err := unix.Fstatat(dirFD, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+				return err
+			}
+			kind := st.Mode & unix.S_IFMT
+			hides = kind != unix.S_IFDIR || isOpaque(dirFD, base)
+			if kind == unix.S_IFDIR && layer != ownLayer {
+				n.lower = append(n.lower, layer)
+			}
+			if n.layer != noLayer || kind == unix.S_IFCHR && st.Rdev == 0 {
+				return nil
+			}
+			n.layer, n.kind = layer, kind
+			var err error
+			if kind == unix.S_IFLNK {
+				n.link, err = os.Readlink(procPath(dirFD, base))
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENOTDIR) {
+			return node{}, fmt.Errorf("look up %.256s: %w", n.path, err)
+		}
+		if hides {
+			break
+		}
 	}
-	return nil
+	return n, nil
+}
+
+func isOpaque(dirFD int, base string) bool {
+	var value [1]byte
+	_, err := unix.Lgetxattr(procPath(dirFD, base), opaqueXattr, value[:])
+	return err == nil && value[0] == 'y'
 }
