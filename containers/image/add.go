@@ -16,31 +16,36 @@ import (
 
 	"github.com/skiff-k8s/skiff/containers/record"
 	"github.com/skiff-k8s/skiff/containers/snapshot"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // opener opens a layer as a plain tar stream.
 type opener = func() (io.ReadCloser, error)
 
-// stager brings the blob of a layer, which unpacked is chain, near.
-type stager func(ctx context.Context, chain digest.Digest, l v1.Layer) (opener, error)
+// stager fetches the blob of layer i, whose chain ID is chain. It is called for several layers
+// at a time, and only for those that are not unpacked yet.
+type stager func(ctx context.Context, i int, chain digest.Digest) (opener, error)
 
-// add unpacks an image's layers and records it. Before that stage, if given, is called
-// for several of them at a time.
-func (s *Store) add(ctx context.Context, img v1.Image, tags, digests []string, stage stager) (*Image, error) {
+// addBuiltin adds an image that skiff assembled in memory.
+func (s *Store) addBuiltin(ctx context.Context, img v1.Image, tag string) (*Image, error) {
 	raw, err := img.RawConfigFile()
 	if err != nil {
 		return nil, fmt.Errorf("read image configuration: %w", err)
-	}
-	file, err := img.ConfigFile()
-	if err != nil {
-		return nil, fmt.Errorf("parse image configuration: %w", err)
 	}
 	layers, err := img.Layers()
 	if err != nil {
 		return nil, fmt.Errorf("read image layers: %w", err)
 	}
-	if len(layers) != len(file.RootFS.DiffIDs) {
-		return nil, fmt.Errorf("image has %d layers and %d diff IDs", len(layers), len(file.RootFS.DiffIDs))
+	return s.add(ctx, raw, len(layers), []string{tag}, nil, func(_ context.Context, i int, _ digest.Digest) (opener, error) {
+		return layers[i].Uncompressed, nil
+	})
+}
+
+// add unpacks the layers of the image whose configuration is raw, and records it.
+func (s *Store) add(ctx context.Context, raw []byte, layers int, tags, digests []string, stage stager) (*Image, error) {
+	file, err := parseConfig(raw, layers)
+	if err != nil {
+		return nil, err
 	}
 	out := &Image{
 		Header: record.Header{Version: imageVersion},
@@ -56,10 +61,15 @@ func (s *Store) add(ctx context.Context, img v1.Image, tags, digests []string, s
 	}
 	chain := snapshot.ChainIDs(out.DiffIDs)
 	defer s.pin(chain)()
-	if err := s.unpackAll(ctx, out, chain, layers, stage); err != nil {
+	if err := s.unpackAll(ctx, out, chain, stage); err != nil {
 		return nil, err
 	}
 	return s.put(out)
+}
+
+// alreadyUnpacked is the opener of a layer that is present and pinned, and so needs no blob.
+func alreadyUnpacked() (io.ReadCloser, error) {
+	return nil, errors.New("the layer was removed from disk during the pull")
 }
 
 type staged struct {
@@ -67,15 +77,15 @@ type staged struct {
 	err  error
 }
 
-func (s *Store) unpackAll(ctx context.Context, out *Image, chain []digest.Digest, layers []v1.Layer, stage stager) error {
+func (s *Store) unpackAll(ctx context.Context, out *Image, chain []digest.Digest, stage stager) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ready := make([]chan staged, len(layers))
+	ready := make([]chan staged, len(chain))
 	slots := make(chan struct{}, 3) // downloads at a time, per image
-	for i, l := range layers {
+	for i := range chain {
 		ready[i] = make(chan staged, 1)
-		if _, err := s.cfg.Layers.Get(chain[i]); err == nil || stage == nil {
-			ready[i] <- staged{open: l.Uncompressed}
+		if _, err := s.cfg.Layers.Get(chain[i]); err == nil {
+			ready[i] <- staged{open: alreadyUnpacked}
 			continue
 		}
 		go func() {
@@ -86,7 +96,11 @@ func (s *Store) unpackAll(ctx context.Context, out *Image, chain []digest.Digest
 				return
 			}
 			defer func() { <-slots }()
-			open, err := stage(ctx, chain[i], l)
+			var open opener
+			err := panics.Call(s.cfg.Logger, "image-download", func() (err error) {
+				open, err = stage(ctx, i, chain[i])
+				return err
+			})
 			ready[i] <- staged{open, err}
 		}()
 	}
@@ -94,10 +108,10 @@ func (s *Store) unpackAll(ctx context.Context, out *Image, chain []digest.Digest
 	if p == nil {
 		p = &progress{} // nobody looks
 	}
-	p.layers.Add(int64(len(layers)))
+	p.layers.Add(int64(len(chain)))
 	// In order: a layer may refer to what lies beneath it.
 	var failed error
-	for i := range layers {
+	for i := range chain {
 		st := <-ready[i]
 		if failed != nil {
 			continue // only waits for the downloads to end
@@ -129,6 +143,13 @@ func (p *progress) unpacking(open opener) opener {
 	}
 }
 
+var gzipMagic = []byte{0x1f, 0x8b}
+
+// isZstd recognizes a data frame, or the skippable frame that pzstd starts with (RFC 8878).
+func isZstd(head []byte) bool {
+	return string(head) == "\x28\xb5\x2f\xfd" || len(head) == 4 && head[0]>>4 == 5 && string(head[1:]) == "\x2a\x4d\x18"
+}
+
 // decompress tells gzip, zstd and plain tar apart by their first bytes: media
 // types are often wrong.
 func decompress(r io.ReadCloser) (io.ReadCloser, error) {
@@ -138,14 +159,14 @@ func decompress(r io.ReadCloser) (io.ReadCloser, error) {
 		return nil, errors.Join(fmt.Errorf("read layer: %w", err), r.Close())
 	}
 	switch {
-	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
+	case bytes.HasPrefix(head, gzipMagic):
 		z, err := gzip.NewReader(br)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("read gzip layer: %w", err), r.Close())
 		}
 		return stacked{z, r}, nil
-	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		z, err := zstd.NewReader(br, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
+	case isZstd(head):
+		z, err := zstd.NewReader(br, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindow), zstd.WithDecoderMaxMemory(maxZstdWindow))
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("read zstd layer: %w", err), r.Close())
 		}

@@ -34,7 +34,7 @@ func HelloImage(ref string, program func() ([]byte, error)) (v1.Image, error) {
 		known = known || t == version
 	}
 	if !known {
-		return nil, fmt.Errorf("%w: %s; built in are %s:%s", ErrNotFound, ref, HelloRepository, strings.Join(HelloTags, ", :"))
+		return nil, fmt.Errorf("%w: %s; the built-in images are %s:%s", ErrNotFound, ref, HelloRepository, strings.Join(HelloTags, ", :"))
 	}
 	bin, err := program()
 	if err != nil {

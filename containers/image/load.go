@@ -1,20 +1,21 @@
 package image
 
 import (
-	"archive/tar"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 
-	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
 // annotations by which layouts name their images: the OCI image spec's own,
@@ -24,165 +25,202 @@ const (
 	containerdNameAnnotation = "io.containerd.image.name"
 )
 
+// maxDocuments bounds the work of one load: indexes can list each other many times over.
+const maxDocuments = 10_000
+
 // Load reads images from a directory in OCI layout, a tar of one, or a tar
 // as `docker save` writes it, and returns their names, or IDs where they have none.
+// A tar may be compressed with gzip or zstd.
 func (s *Store) Load(ctx context.Context, path string) ([]string, error) {
+	l := &loader{store: s}
+	if err := l.load(ctx, path); err != nil {
+		return l.loaded, fmt.Errorf("load images from %s: %w", path, err)
+	}
+	return l.loaded, nil
+}
+
+// loader is one call of Load. The registry library's readers are not used here because they read
+// documents of any size and open any kind of file.
+type loader struct {
+	store     *Store
+	open      func(name string) (io.ReadCloser, error)
+	documents int
+	loaded    []string
+}
+
+func (l *loader) load(ctx context.Context, path string) error {
 	st, err := os.Stat(path)
-	if err != nil {
-		return nil, fmt.Errorf("load images: %w", err)
-	}
-	if st.IsDir() {
-		return s.loadLayout(ctx, path)
-	}
-	kind, err := archiveKind(path)
-	if err != nil {
-		return nil, fmt.Errorf("load images from %s: %w", path, err)
-	}
-	if kind == "manifest.json" {
-		return s.loadTarball(ctx, path)
-	}
-	dir, err := os.MkdirTemp(s.cfg.Root, ".layout-*")
-	if err != nil {
-		return nil, fmt.Errorf("load images: %w", err)
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if err := untarLayout(path, dir); err != nil {
-		return nil, fmt.Errorf("load images from %s: %w", path, err)
-	}
-	return s.loadLayout(ctx, dir)
-}
-
-// archiveKind looks which index the tar has; Docker's, if it has both.
-func archiveKind(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = f.Close() }()
-	tr := tar.NewReader(f)
-	kind := ""
-	for {
-		h, err := tr.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
+	switch {
+	case err != nil:
+		return err
+	case st.IsDir():
+		l.open = func(name string) (io.ReadCloser, error) { return fstree.Open(path, name) }
+	case st.Mode().IsRegular():
+		a, err := openArchive(ctx, path, l.store.cfg.Root)
 		if err != nil {
-			return "", fmt.Errorf("not a tar archive: %w", err)
+			return err
 		}
-		switch filepath.Clean(h.Name) {
-		case "manifest.json":
-			return "manifest.json", nil
-		case "index.json":
-			kind = "index.json"
+		defer a.file.Close()
+		l.open = a.open
+		if raw, err := l.document("manifest.json"); err == nil {
+			return l.loadTarball(ctx, raw)
+		} else if !errors.Is(err, os.ErrNotExist) {
+			return err
 		}
+	default:
+		return errors.New("not a regular file or directory: save the archive to a file first")
 	}
-	if kind == "" {
-		return "", errors.New("neither manifest.json (docker save) nor index.json (OCI layout) is in it")
+	raw, err := l.document("index.json")
+	if errors.Is(err, os.ErrNotExist) {
+		return errors.New("not an OCI layout (no index.json) or a docker save archive (no manifest.json)")
 	}
-	return kind, nil
+	if err == nil {
+		err = l.loadIndex(ctx, raw, "", 0)
+	}
+	if err == nil && len(l.loaded) == 0 {
+		return fmt.Errorf("the layout has no image for linux/%s", runtime.GOARCH)
+	}
+	return err
 }
 
-func (s *Store) loadTarball(ctx context.Context, path string) ([]string, error) {
-	opener := func() (io.ReadCloser, error) { return os.Open(path) }
-	manifest, err := tarball.LoadManifest(opener)
-	if err != nil {
-		return nil, fmt.Errorf("load images from %s: %w", path, err)
+func (l *loader) document(name string) ([]byte, error) {
+	if l.documents++; l.documents > maxDocuments {
+		return nil, fmt.Errorf("the images exceed the limit of %d manifests and configurations", maxDocuments)
 	}
-	var loaded []string
-	for i, m := range manifest {
-		// The library picks an image by tag; one without needs to be alone.
-		var tag *name.Tag
-		if len(m.RepoTags) > 0 {
-			t, err := name.NewTag(m.RepoTags[0])
+	f, err := l.open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	raw, err := readDocument(f)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	return raw, nil
+}
+
+func blobName(h v1.Hash) string { return "blobs/" + h.Algorithm + "/" + h.Hex }
+
+// blob reads a document of a layout and verifies its digest.
+func (l *loader) blob(h v1.Hash) ([]byte, error) {
+	want, err := digest.Parse(h.String())
+	if err != nil {
+		return nil, fmt.Errorf("blob %s: %w", h, err)
+	}
+	raw, err := l.document(blobName(h))
+	if err == nil && want.Algorithm().FromBytes(raw) != want {
+		return nil, fmt.Errorf("blob %s does not match its digest", h)
+	}
+	return raw, err
+}
+
+func (l *loader) add(ctx context.Context, config []byte, layers, tags, digests []string) error {
+	img, err := l.store.add(ctx, config, len(layers), tags, digests, func(_ context.Context, i int, _ digest.Digest) (opener, error) {
+		return func() (io.ReadCloser, error) {
+			f, err := l.open(layers[i])
 			if err != nil {
-				return loaded, fmt.Errorf("image %d in %s: %w", i, path, err)
+				return nil, err
 			}
-			tag = &t
-		}
-		img, err := tarball.Image(opener, tag)
-		if err != nil {
-			return loaded, fmt.Errorf("image %d in %s: %w", i, path, err)
-		}
+			return decompress(f)
+		}, nil
+	})
+	if err == nil {
+		l.loaded = append(l.loaded, names(img, tags)...)
+	}
+	return err
+}
+
+func (l *loader) loadTarball(ctx context.Context, raw []byte) error {
+	var manifest tarball.Manifest
+	if err := json.Unmarshal(raw, &manifest); err != nil {
+		return fmt.Errorf("parse manifest.json: %w", err)
+	}
+	if len(manifest) == 0 {
+		return errors.New("manifest.json lists no image")
+	}
+	for i, m := range manifest {
 		var tags []string
 		for _, t := range m.RepoTags {
 			full, err := Normalize(t)
 			if err != nil {
-				return loaded, err
+				return err
 			}
 			tags = append(tags, full)
 		}
-		got, err := s.add(ctx, img, tags, nil, nil)
-		if err != nil {
-			return loaded, fmt.Errorf("image %d in %s: %w", i, path, err)
+		config, err := l.document(m.Config)
+		if err == nil {
+			err = l.add(ctx, config, m.Layers, tags, nil)
 		}
-		loaded = append(loaded, names(got, tags)...)
+		if err != nil {
+			return fmt.Errorf("image %d: %w", i, err)
+		}
 	}
-	return loaded, nil
-}
-
-func (s *Store) loadLayout(ctx context.Context, dir string) ([]string, error) {
-	index, err := layout.ImageIndexFromPath(dir)
-	if err != nil {
-		return nil, fmt.Errorf("load images from %s: not an OCI layout: %w", dir, err)
-	}
-	return s.loadIndex(ctx, index, "")
+	return nil
 }
 
 // loadIndex loads every named image; of an index within, the one for this machine.
-func (s *Store) loadIndex(ctx context.Context, index v1.ImageIndex, inherited string) ([]string, error) {
-	m, err := index.IndexManifest()
-	if err != nil {
-		return nil, fmt.Errorf("read image index: %w", err)
+func (l *loader) loadIndex(ctx context.Context, raw []byte, inherited string, depth int) error {
+	if depth > maxNesting {
+		return errNestedTooDeep
 	}
-	var loaded []string
+	var m v1.IndexManifest
+	if err := json.Unmarshal(raw, &m); err != nil {
+		return fmt.Errorf("parse image index: %w", err)
+	}
 	for _, d := range m.Manifests {
-		ref := inherited
-		for _, key := range []string{refNameAnnotation, containerdNameAnnotation} {
-			if v := d.Annotations[key]; v != "" {
-				ref = v
-			}
+		if err := ctx.Err(); err != nil {
+			return err
 		}
+		ref := cmp.Or(d.Annotations[containerdNameAnnotation], d.Annotations[refNameAnnotation], inherited)
 		switch {
 		case d.MediaType.IsIndex():
-			child, err := index.ImageIndex(d.Digest)
+			child, err := l.blob(d.Digest)
 			if err != nil {
-				return loaded, fmt.Errorf("read image index %s: %w", d.Digest, err)
+				return err
 			}
-			got, err := s.loadIndex(ctx, child, ref)
-			loaded = append(loaded, got...)
-			if err != nil {
-				return loaded, err
+			if err := l.loadIndex(ctx, child, ref, depth+1); err != nil {
+				return err
 			}
 		case d.MediaType.IsImage():
 			if p := d.Platform; p != nil && p.OS != "" && (p.OS != "linux" || p.Architecture != runtime.GOARCH) {
 				continue
 			}
-			img, err := index.Image(d.Digest)
-			if err != nil {
-				return loaded, fmt.Errorf("read image %s: %w", d.Digest, err)
+			if err := l.loadImage(ctx, d.Digest, ref); err != nil {
+				return fmt.Errorf("image %s: %w", d.Digest, err)
 			}
-			var tags, digests []string
-			if ref != "" {
-				full, err := Normalize(ref)
-				if err != nil {
-					return loaded, err
-				}
-				tags = []string{full}
-				if repo, _, ok := strings.Cut(full, "@"); ok {
-					tags, digests = nil, []string{repo + "@" + d.Digest.String()}
-				}
-			}
-			got, err := s.add(ctx, img, tags, digests, nil)
-			if err != nil {
-				return loaded, fmt.Errorf("image %s: %w", d.Digest, err)
-			}
-			loaded = append(loaded, names(got, tags)...)
 		}
 	}
-	if len(loaded) == 0 && inherited == "" {
-		return nil, fmt.Errorf("the layout has no image for linux/%s", runtime.GOARCH)
+	return nil
+}
+
+func (l *loader) loadImage(ctx context.Context, manifest v1.Hash, ref string) error {
+	raw, err := l.blob(manifest)
+	if err != nil {
+		return err
 	}
-	return loaded, nil
+	var m v1.Manifest
+	if err := json.Unmarshal(raw, &m); err != nil {
+		return fmt.Errorf("parse manifest: %w", err)
+	}
+	config, err := l.blob(m.Config.Digest)
+	if err != nil {
+		return err
+	}
+	var layers, tags, digests []string
+	for _, layer := range m.Layers {
+		layers = append(layers, blobName(layer.Digest))
+	}
+	if ref != "" {
+		full, err := Normalize(ref)
+		if err != nil {
+			return err
+		}
+		tags = []string{full}
+		if repo, _, ok := strings.Cut(full, "@"); ok {
+			tags, digests = nil, []string{repo + "@" + manifest.String()}
+		}
+	}
+	return l.add(ctx, config, layers, tags, digests)
 }
 
 func names(img *Image, tags []string) []string {
@@ -190,46 +228,4 @@ func names(img *Image, tags []string) []string {
 		return []string{img.ID.String()}
 	}
 	return tags
-}
-
-// untarLayout writes the regular files of a layout's tar beneath dir.
-func untarLayout(path, dir string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = root.Close() }()
-	tr := tar.NewReader(f)
-	for {
-		h, err := tr.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if h.Typeflag != tar.TypeReg {
-			continue
-		}
-		name := filepath.Clean(h.Name)
-		if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-			return err
-		}
-		out, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-		if err != nil {
-			return err
-		}
-		_, err = io.Copy(out, tr)
-		if cerr := out.Close(); err == nil {
-			err = cerr
-		}
-		if err != nil {
-			return err
-		}
-	}
 }

@@ -12,7 +12,9 @@ import (
 
 const (
 	defaultProgressDeadline = time.Minute
-	defaultProgressEvery    = 10 * time.Second
+	// minProgress is how many bytes must arrive within the deadline.
+	minProgress          = 1024
+	defaultProgressEvery = 10 * time.Second
 )
 
 // progress is what a pull or a load has brought so far.
@@ -20,7 +22,9 @@ type progress struct {
 	bytes atomic.Int64
 	total atomic.Int64 // 0: not known yet
 	// asked are requests whose answers have not come to their end.
-	asked atomic.Int64
+	asked     atomic.Int64
+	manifests atomic.Int64 // downloaded
+	loopback  bool         // the pull is from a registry on this host
 
 	unpacked     atomic.Int64 // bytes
 	done, layers atomic.Int64
@@ -102,10 +106,14 @@ func (f *fetcher) follow(ctx context.Context, ref string, log *slog.Logger) (_ c
 				told = n
 			case <-look.C:
 				// Unpacking may take its time: the registry is not waited for then.
-				if n := p.bytes.Load(); n != last || p.asked.Load() == 0 {
+				if n := p.bytes.Load(); n-last >= minProgress || p.asked.Load() == 0 {
 					last, moved = n, time.Now()
 				} else if idle := time.Since(moved); idle >= deadline {
-					cancel(fmt.Errorf("the registry has sent nothing for %s, after %d bytes", idle.Truncate(time.Millisecond), n))
+					sent := "nothing"
+					if n > last {
+						sent = fmt.Sprintf("only %d bytes", n-last)
+					}
+					cancel(fmt.Errorf("pull stalled: the registry has sent %s for %s, after %d bytes", sent, idle.Truncate(time.Millisecond), n))
 					return
 				}
 			}

@@ -19,6 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 type fetcher struct {
@@ -68,7 +70,7 @@ func (f *fetcher) parse(ref string) (name.Reference, error) {
 		return nil, fmt.Errorf("image reference %q: %w", ref, err)
 	}
 	host := r.Context().RegistryStr()
-	if f.transport.speaksPlain(host) {
+	if f.transport.speaksPlain(host) || isLoopback(host) {
 		return name.ParseReference(ref, name.Insecure)
 	}
 	return r, nil
@@ -105,7 +107,7 @@ func (s *Store) Pull(ctx context.Context, ref string, auth Auth) (*Image, error)
 			return nil, err
 		}
 		if built != nil {
-			return s.add(ctx, built, []string{full}, nil, nil)
+			return s.addBuiltin(ctx, built, full)
 		}
 	}
 	sources, err := s.fetcher.sources(parsed)
@@ -140,6 +142,7 @@ func (s *Store) Pull(ctx context.Context, ref string, auth Auth) (*Image, error)
 func (s *Store) pullOnce(ctx context.Context, ref, src name.Reference, auth Auth) (*Image, error) {
 	sub, stop := s.fetcher.follow(ctx, display(ref.Name()), s.cfg.Logger)
 	defer stop()
+	progressOf(sub).loopback = isLoopback(src.Context().RegistryStr())
 	img, err := s.pullFrom(sub, ref, src, auth)
 	if err != nil && ctx.Err() == nil && sub.Err() != nil {
 		return nil, context.Cause(sub)
@@ -148,7 +151,23 @@ func (s *Store) pullOnce(ctx context.Context, ref, src name.Reference, auth Auth
 }
 
 func (s *Store) pullFrom(ctx context.Context, ref, src name.Reference, auth Auth) (*Image, error) {
-	desc, err := remote.Get(src, s.fetcher.options(ctx, src, auth)...)
+	puller, err := remote.NewPuller(s.fetcher.options(ctx, src, auth)...)
+	if err != nil {
+		return nil, err
+	}
+	var tags []string
+	if t, ok := ref.(name.Tag); ok {
+		tags = []string{display(t.Name())}
+	}
+	repository := display(ref.Context().Name())
+	// HEAD checks the credentials too, and does not count against Docker Hub's pull limit.
+	// Not every registry supports it; GET explains any other failure.
+	if head, err := puller.Head(ctx, src); err == nil {
+		if img, err := s.tag(repository+"@"+head.Digest.String(), tags); !errors.Is(err, ErrNotFound) {
+			return img, err
+		}
+	}
+	desc, err := puller.Get(ctx, src)
 	if err != nil {
 		return nil, err
 	}
@@ -159,20 +178,23 @@ func (s *Store) pullFrom(ctx context.Context, ref, src name.Reference, auth Auth
 	if err != nil {
 		return nil, err
 	}
-	if m, err := img.Manifest(); err == nil {
-		total := m.Config.Size
-		for _, l := range m.Layers {
-			total += l.Size
-		}
-		if p := progressOf(ctx); p != nil {
-			p.total.Store(total)
-		}
+	m, err := img.Manifest()
+	if err != nil {
+		return nil, err
 	}
-	var tags []string
-	if t, ok := ref.(name.Tag); ok {
-		tags = []string{display(t.Name())}
+	if err := checkManifest(m); err != nil {
+		return nil, err
 	}
-	digests := []string{display(ref.Context().Name()) + "@" + desc.Digest.String()}
+	total := m.Config.Size
+	for _, l := range m.Layers {
+		total += l.Size
+	}
+	progressOf(ctx).total.Store(total)
+	config, err := img.RawConfigFile()
+	if err != nil {
+		return nil, fmt.Errorf("read image configuration: %w", err)
+	}
+	digests := []string{repository + "@" + desc.Digest.String()}
 	var blobs []string
 	var mu sync.Mutex
 	unpacked := false
@@ -183,13 +205,17 @@ func (s *Store) pullFrom(ctx context.Context, ref, src name.Reference, auth Auth
 			}
 		}
 	}()
-	out, err := s.add(ctx, img, tags, digests, func(ctx context.Context, chain digest.Digest, l v1.Layer) (opener, error) {
-		path, err := s.fetcher.stage(ctx, l, func() bool {
+	out, err := s.add(ctx, config, len(m.Layers), tags, digests, func(ctx context.Context, i int, chain digest.Digest) (opener, error) {
+		l, err := img.LayerByDigest(m.Layers[i].Digest)
+		if err != nil {
+			return nil, err
+		}
+		path, err := s.fetcher.stage(ctx, src.Context().RegistryStr(), l, func() bool {
 			_, err := s.cfg.Layers.Get(chain)
 			return err == nil
 		})
 		if err != nil || path == "" {
-			return l.Uncompressed, err
+			return alreadyUnpacked, err
 		}
 		mu.Lock()
 		blobs = append(blobs, path)
@@ -209,17 +235,18 @@ func (s *Store) pullFrom(ctx context.Context, ref, src name.Reference, auth Auth
 // stage downloads a layer's blob unless it is here, and returns its path; it stays
 // there until done. There is none if another pull has unpacked the layer meanwhile. The
 // digest is checked while it is read.
-func (f *fetcher) stage(ctx context.Context, l v1.Layer, unpacked func() bool) (path string, err error) {
+func (f *fetcher) stage(ctx context.Context, registry string, l v1.Layer, unpacked func() bool) (_ string, err error) {
 	d, err := l.Digest()
 	if err != nil {
 		return "", fmt.Errorf("layer digest: %w", err)
 	}
-	release, err := f.acquire(ctx, d.Hex)
+	// Per registry: a slow one must not hold up the same blob from another.
+	release, err := f.acquire(ctx, registry+"/"+d.Hex)
 	if err != nil {
 		return "", err
 	}
 	defer release()
-	path = filepath.Join(f.dir, d.Hex)
+	path := filepath.Join(f.dir, d.Hex)
 	f.mu.Lock()
 	f.users[path]++
 	f.mu.Unlock()
@@ -239,23 +266,11 @@ func (f *fetcher) stage(ctx context.Context, l v1.Layer, unpacked func() bool) (
 		return "", fmt.Errorf("download layer %s: %w", d, err)
 	}
 	defer func() { _ = in.Close() }()
-	tmp := filepath.Join(f.dir, ".partial-"+d.Hex)
-	out, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	err = atomicfile.Fill(path, 0o600, atomicfile.Durable, func(w io.Writer) error {
+		_, err := io.Copy(w, in)
+		return err
+	})
 	if err != nil {
-		return "", fmt.Errorf("download layer %s: %w", d, err)
-	}
-	_, err = io.Copy(out, in)
-	if err == nil {
-		err = out.Sync()
-	}
-	if cerr := out.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(tmp, path)
-	}
-	if err != nil {
-		_ = os.Remove(tmp)
 		return "", fmt.Errorf("download layer %s: %w", d, err)
 	}
 	return path, nil

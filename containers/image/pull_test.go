@@ -11,6 +11,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -232,12 +233,6 @@ func TestPullErrors(t *testing.T) {
 	if _, err := s.Pull(ctx, "skiff.local/hello:v9", Auth{}); !errors.Is(err, ErrNotFound) {
 		t.Errorf("no such built-in: %v", err)
 	}
-	// Plain HTTP only where it is named.
-	push(t, host+"/app:x", testImage(t, layer(t, "f", "x")))
-	s = newStore(t, t.TempDir(), Registries{})
-	if _, err := s.Pull(ctx, host+"/app:x", Auth{}); err == nil || !strings.Contains(err.Error(), "plain HTTP") {
-		t.Errorf("plain HTTP to a host not named: %v", err)
-	}
 	if n := len(s.List()); n != 0 {
 		t.Errorf("%d images", n)
 	}
@@ -266,6 +261,12 @@ func TestMirrorsAndAuthOverHTTPS(t *testing.T) {
 	}
 	reg := Registries{CAFile: ca, Mirrors: map[string][]string{"docker.io": {srv.URL}}}
 	s := newStore(t, t.TempDir(), reg)
+	s.fetcher.transport.next.Proxy = func(r *http.Request) (*url.URL, error) {
+		if !isLoopback(r.URL.Host) {
+			return nil, errors.New("the test stays on loopback")
+		}
+		return nil, nil
+	}
 	if _, err := s.Pull(context.Background(), "app:x", Auth{Username: "bob", Password: "secret"}); err == nil {
 		t.Error("a mirror got the credentials of the registry")
 	}

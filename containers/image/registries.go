@@ -45,7 +45,7 @@ type Auth struct {
 }
 
 // reach speaks to each host in the way that was said: plain HTTP to those named for it and to
-// them alone (the registry library would fall back to it for any local-looking host), TLS
+// loopback registries only (the registry library would fall back to it for any local-looking host), TLS
 // with the authorities of the host to others.
 type reach struct {
 	next  *http.Transport
@@ -59,6 +59,7 @@ func newReach(reg Registries) (*reach, error) {
 	base.IdleConnTimeout = 30 * time.Second
 	// Also for hosts that take connections and say nothing.
 	base.ResponseHeaderTimeout = 30 * time.Second
+	base.MaxResponseHeaderBytes = 1 << 20
 	r := &reach{next: base, hosts: map[string]*http.Transport{}, plain: map[string]bool{}}
 	if reg.CAFile != "" {
 		if err := trust(base, "registries.caFile", reg.CAFile); err != nil {
@@ -108,23 +109,24 @@ func trust(t *http.Transport, field, file string) error {
 	return nil
 }
 
-// RoundTrip implements http.RoundTripper; what an answer brings counts as progress of
+// send makes one request; what an answer brings counts as progress of
 // the pull that asks.
-func (g *reach) RoundTrip(r *http.Request) (*http.Response, error) {
+func (g *reach) send(r *http.Request) (*http.Response, error) {
+	p := progressOf(r.Context())
+	if p == nil {
+		p = &progress{} // nobody looks
+	}
 	plain := g.speaksPlain(r.URL.Host)
-	if r.URL.Scheme == "http" && !plain {
-		return nil, fmt.Errorf("%s is not among the registries that may be spoken to over plain HTTP", r.URL.Host)
+	// A remote registry must not be able to redirect to this host's plain HTTP servers.
+	if r.URL.Scheme == "http" && !plain && !(p.loopback && isLoopback(r.URL.Host)) {
+		return nil, fmt.Errorf("plain HTTP to %s is not allowed: add it to registries.plainHTTP", r.URL.Host)
 	}
 	if r.URL.Scheme == "https" && plain {
-		return nil, fmt.Errorf("%s is named for plain HTTP", r.URL.Host)
+		return nil, fmt.Errorf("%s is configured for plain HTTP", r.URL.Host)
 	}
 	next := g.next
 	if t := g.hosts[r.URL.Host]; t != nil {
 		next = t
-	}
-	p := progressOf(r.Context())
-	if p == nil {
-		p = &progress{} // nobody looks
 	}
 	p.asked.Add(1)
 	over := sync.OnceFunc(func() { p.asked.Add(-1) })
@@ -148,9 +150,9 @@ func explain(host string, err error) error {
 	var header tls.RecordHeaderError
 	switch {
 	case errors.As(err, &unknown):
-		return fmt.Errorf("%w: name the authority of %s in registries.caFiles", err, host)
+		return fmt.Errorf("%w: add the CA certificate of %s to registries.caFiles", err, host)
 	case errors.As(err, &header), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return fmt.Errorf("%w: if %s has no TLS, name it in registries.plainHTTP", err, host)
+		return fmt.Errorf("%w: if %s has no TLS, add it to registries.plainHTTP", err, host)
 	}
 	return err
 }

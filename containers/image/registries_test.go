@@ -105,7 +105,7 @@ func TestRegistries(t *testing.T) {
 	}{
 		"authority of the host":   {reg: Registries{CAFiles: map[string]string{tls.host(): ca}}, auth: bob},
 		"authority of all":        {reg: Registries{CAFile: ca}, auth: bob},
-		"authority of another":    {reg: Registries{CAFiles: map[string]string{"other.io": ca}}, auth: bob, want: "name the authority of " + tls.host() + " in registries.caFiles"},
+		"authority of another":    {reg: Registries{CAFiles: map[string]string{"other.io": ca}}, auth: bob, want: "add the CA certificate of " + tls.host() + " to registries.caFiles"},
 		"node's credentials":      {reg: Registries{CAFile: ca, Auth: map[string]Auth{tls.host(): bob}}},
 		"no credentials":          {reg: Registries{CAFile: ca}, want: "401"},
 		"wrong credentials":       {reg: Registries{CAFile: ca}, auth: Auth{Username: "bob", Password: "x"}, want: "401"},

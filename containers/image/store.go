@@ -79,7 +79,7 @@ func New(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, images: map[digest.Digest]*Image{}, pins: map[digest.Digest]int{}}
 	for _, dir := range []string{s.indexDir(), s.blobDir()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, fmt.Errorf("make image store: %w", err)
+			return nil, fmt.Errorf("create image store: %w", err)
 		}
 	}
 	f, err := newFetcher(s.blobDir(), cfg.Registries)
@@ -166,6 +166,9 @@ func (s *Store) find(ref string) *Image {
 	if img, ok := s.images[digest.NewDigestFromEncoded(digest.SHA256, ref)]; ok {
 		return img
 	}
+	if digest.Digest(ref).Validate() == nil {
+		return nil // an ID is never a tag of a repository named sha256
+	}
 	norm, err := Normalize(ref)
 	if err != nil {
 		return nil
@@ -199,6 +202,23 @@ func display(full string) string {
 func (s *Store) put(img *Image) (*Image, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.putLocked(img)
+}
+
+// tag gives an image in the store additional tags.
+func (s *Store) tag(ref string, tags []string) (*Image, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	img := s.find(ref)
+	if img == nil {
+		return nil, ErrNotFound
+	}
+	changed := *img
+	changed.Tags = tags
+	return s.putLocked(&changed)
+}
+
+func (s *Store) putLocked(img *Image) (*Image, error) {
 	if old, ok := s.images[img.ID]; ok {
 		img.Tags = union(old.Tags, img.Tags)
 		img.Digests = union(old.Digests, img.Digests)
@@ -284,6 +304,12 @@ func (s *Store) Collect(inUse []digest.Digest) error {
 	for c := range s.pins {
 		keep[c.Encoded()] = true
 	}
+	if len(s.pins) == 0 {
+		// No pull is in progress, so these blobs are left from pulls that failed.
+		if err := errors.Join(os.RemoveAll(s.blobDir()), os.Mkdir(s.blobDir(), 0o700)); err != nil {
+			return fmt.Errorf("remove unused blobs: %w", err)
+		}
+	}
 	return s.cfg.Layers.Remove(func(chain string) bool { return keep[chain] })
 }
 
@@ -340,5 +366,5 @@ func (s *Store) Ensure(ctx context.Context, ref string) (*Image, error) {
 	if built == nil {
 		return nil, err
 	}
-	return s.add(ctx, built, []string{norm}, nil, nil)
+	return s.addBuiltin(ctx, built, norm)
 }

@@ -60,7 +60,7 @@ func credentials(repository string, secrets []*corev1.Secret, node []byte) ([]cr
 			continue
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("imagePullSecret %s cannot be read: its %s is no docker configuration", s.Name, s.Type))
+			errs = append(errs, fmt.Errorf("imagePullSecret %s cannot be read: its %s is not a valid Docker configuration", s.Name, s.Type))
 			continue
 		}
 		from := &secretRef{uid: string(s.UID), namespace: s.Namespace, name: s.Name}

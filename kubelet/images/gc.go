@@ -44,13 +44,13 @@ func (p Policy) Check() error {
 	p.setDefaults()
 	switch {
 	case p.HighPercent > 100:
-		return fmt.Errorf("image collection begins at %d %% of the disk: give a percentage", p.HighPercent)
+		return fmt.Errorf("image GC high threshold %d is not a valid percentage", p.HighPercent)
 	case p.LowPercent > p.HighPercent:
-		return fmt.Errorf("image collection is to come down to %d %% of the disk, which is above %d %%, where it begins", p.LowPercent, p.HighPercent)
+		return fmt.Errorf("image GC low threshold %d%% must be between 0 and the high threshold %d%%", p.LowPercent, p.HighPercent)
 	case p.MinAge < 0 || p.MaxAge < 0:
-		return fmt.Errorf("an age of images is negative")
+		return fmt.Errorf("image GC minimum and maximum ages must not be negative")
 	case p.MaxAge != 0 && p.MaxAge <= p.MinAge:
-		return fmt.Errorf("the greatest age of unused images, %s, is not above the least age, %s", p.MaxAge, p.MinAge)
+		return fmt.Errorf("image GC maximum age %s must be greater than the minimum age %s", p.MaxAge, p.MinAge)
 	}
 	return nil
 }
@@ -119,15 +119,15 @@ func (g *Collector) Free(ctx context.Context) error {
 func (g *Collector) disk(ctx context.Context) (used, total uint64, err error) {
 	resp, err := g.cri.Images.ImageFsInfo(ctx, &runtimeapi.ImageFsInfoRequest{})
 	if err != nil {
-		return 0, 0, fmt.Errorf("ask for the image file system: %w", err)
+		return 0, 0, fmt.Errorf("query the image file system: %w", err)
 	}
 	if len(resp.ImageFilesystems) == 0 {
-		return 0, 0, fmt.Errorf("the runtime names no image file system")
+		return 0, 0, fmt.Errorf("the runtime reports no image file system")
 	}
 	var st unix.Statfs_t
 	dir := resp.ImageFilesystems[0].GetFsId().GetMountpoint()
 	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, fmt.Errorf("look at image file system %s: %w", dir, err)
+		return 0, 0, fmt.Errorf("stat image file system %s: %w", dir, err)
 	}
 	total = st.Blocks * uint64(st.Bsize)
 	return total - st.Bavail*uint64(st.Bsize), total, nil

@@ -68,7 +68,7 @@ type Puller struct {
 
 	mu      sync.Mutex
 	backOff map[string]*backOff // by pod uid and image
-	pulls   map[string]*sync.Mutex
+	pulls   map[string]chan struct{}
 }
 
 type backOff struct {
@@ -88,7 +88,7 @@ func New(cfg Config) *Puller {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	p := &Puller{cfg: cfg, backOff: map[string]*backOff{}, pulls: map[string]*sync.Mutex{}}
+	p := &Puller{cfg: cfg, backOff: map[string]*backOff{}, pulls: map[string]chan struct{}{}}
 	if cfg.RootDir != "" {
 		p.records.dir = filepath.Join(cfg.RootDir, "image_manager")
 	}
@@ -130,7 +130,7 @@ func (p *Puller) Ensure(ctx context.Context, r Request) (Image, *Error) {
 		allowed := false
 		if found {
 			if allowed, err = p.allowed(r, name, img); err != nil {
-				p.cfg.Logger.Warn("read who may use an image; pulling it again", "image", name, "error", err)
+				p.cfg.Logger.Warn("cannot read the image pull record; pulling the image again", "image", name, "error", err)
 			}
 		}
 		if allowed {
@@ -174,11 +174,6 @@ func (p *Puller) pull(ctx context.Context, r Request, name string) (Image, *Erro
 	now := p.cfg.Clock.Now()
 	p.mu.Lock()
 	b := p.backOff[key]
-	lock := p.pulls[name]
-	if lock == nil {
-		lock = &sync.Mutex{}
-		p.pulls[name] = lock
-	}
 	p.mu.Unlock()
 	if b != nil && now.Sub(b.last) < b.delay {
 		msg := fmt.Sprintf("Back-off pulling image %q", name)
@@ -188,23 +183,20 @@ func (p *Puller) pull(ctx context.Context, r Request, name string) (Image, *Erro
 
 	r.Event(corev1.EventTypeNormal, "Pulling", fmt.Sprintf("Pulling image %q", name))
 	start := p.cfg.Clock.Now()
-	lock.Lock() // others that want this image wait and find it pulled
-	begun := p.cfg.Clock.Now()
-	err := p.slot(ctx)
-	var used *credential
-	if err == nil {
-		stop := p.progress(r, name)
-		used, err = p.try(ctx, r, name)
-		stop()
-		p.release()
+	unlock, err := p.lock(ctx, name) // others that want this image wait and find it pulled
+	if err != nil {
+		return Image{}, &Error{Reason: "ErrImagePull", Message: err.Error()}
 	}
-	lock.Unlock()
+	// Held until the image is recorded, so that no other pull moves the tag before that.
+	defer unlock()
+	begun := p.cfg.Clock.Now()
+	used, err := p.tryInSlot(ctx, r, name)
 	if err == nil {
 		var img Image
 		var found bool
 		if img, found, err = p.Find(ctx, name); err == nil && found {
 			if err := p.records.pulled(name, img.Ref, used); err != nil {
-				p.cfg.Logger.Warn("note who may use an image", "image", name, "error", err)
+				p.cfg.Logger.Warn("cannot write the image pull record", "image", name, "error", err)
 			}
 			end := p.cfg.Clock.Now()
 			p.forget(r.Pod, name)
@@ -219,7 +211,7 @@ func (p *Puller) pull(ctx context.Context, r Request, name string) (Image, *Erro
 		}
 	}
 	if err := p.records.failed(name); err != nil {
-		p.cfg.Logger.Warn("note that an image was not pulled", "image", name, "error", err)
+		p.cfg.Logger.Warn("cannot remove the image pull intent", "image", name, "error", err)
 	}
 	if ctx.Err() != nil {
 		return Image{}, &Error{Reason: "ErrImagePull", Message: ctx.Err().Error()} // the pod goes away: nothing to remember
@@ -238,6 +230,41 @@ func (p *Puller) pull(ctx context.Context, r Request, name string) (Image, *Erro
 	// The back-off itself is shown once it is looked at again.
 	e.RetryAt = b.last.Add(time.Second)
 	return Image{}, e
+}
+
+// lock waits until no other pull of the image is in progress.
+func (p *Puller) lock(ctx context.Context, name string) (unlock func(), err error) {
+	for {
+		p.mu.Lock()
+		done, busy := p.pulls[name]
+		if !busy {
+			done = make(chan struct{})
+			p.pulls[name] = done
+		}
+		p.mu.Unlock()
+		if !busy {
+			return func() {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				delete(p.pulls, name)
+				close(done)
+			}, nil
+		}
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (p *Puller) tryInSlot(ctx context.Context, r Request, name string) (*credential, error) {
+	if err := p.slot(ctx); err != nil {
+		return nil, err
+	}
+	defer p.release()
+	defer p.progress(r, name)()
+	return p.try(ctx, r, name)
 }
 
 // pullError gives the two failures that CRI names a reason of their own.
@@ -351,7 +378,7 @@ func (p *Puller) progress(r Request, name string) (stop func()) {
 // Keep forgets who may use images that are gone; refs are those that are there.
 func (p *Puller) Keep(refs map[string]bool) {
 	if err := p.records.keep(refs); err != nil {
-		p.cfg.Logger.Warn("forget records of images", "error", err)
+		p.cfg.Logger.Warn("cannot remove image pull records", "error", err)
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	kubeletv1beta1 "k8s.io/kubelet/config/v1beta1"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // records are the credentials with which images on the node were pulled (KEP-2535): who has
@@ -169,13 +171,7 @@ func (r *records) write(kind, of string, v any) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("record of image: %w", err)
 	}
-	if err := os.WriteFile(path+".tmp", raw, 0o600); err != nil {
-		return fmt.Errorf("write record of image: %w", err)
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
-		return fmt.Errorf("write record of image: %w", err)
-	}
-	return nil
+	return atomicfile.Write(path, raw, 0o600, atomicfile.Durable)
 }
 
 // removed is the error of a removal, if what was to go may have been gone.
