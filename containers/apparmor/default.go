@@ -1,68 +1,69 @@
 package apparmor
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // DefaultName is the profile of containers that ask for RuntimeDefault or for nothing.
 const DefaultName = "skiff-default"
 
-// rules keep a container from the host's knobs and from other containers' processes, and leave it
-// the rest: what it may do within its namespaces is up to capabilities and seccomp.
-const rules = `
-  network,
-  capability,
-  file,
-  umount,
-  deny mount,
+// The default profile, in the language of apparmor.d(5), makes four guarantees. A container cannot
+// mount, cannot signal or trace a process outside the profile, cannot change the kernel's settings,
+// and cannot read the kernel's secrets. The rest is left to namespaces, capabilities and seccomp.
 
-  # Signals come from the host's processes, and go to and fro within the profile.
-  signal (receive) peer=unconfined,
-  signal (send, receive) peer=@{profile_name},
-  ptrace (trace, tracedby, read, readby) peer=@{profile_name},
-
-  # /proc: processes' own folders may be written, of the kernel's settings those of shared memory.
-  deny @{PROC}/* w,
-  deny @{PROC}/kcore rwklx,
-  deny @{PROC}/sysrq-trigger rwklx,
-  deny @{PROC}/[^1-9st]*/** w,
-  deny @{PROC}/{scsi,spl,sysvipc,tty}/** w,
-  deny @{PROC}/sys/[^k]** w,
-  deny @{PROC}/sys/{k[^e],ke[^r],key}** w,
-  deny @{PROC}/sys/kernel/{[^s],s[^h],sh[^m]}** w,
-
-  # /sys: control groups alone, which the mount's own options guard.
-  deny /sys/[^f]** wklx,
-  deny /sys/f[^s]** wklx,
-  deny /sys/fs/[^c]** wklx,
-  deny /sys/fs/c[^g]** wklx,
-  deny /sys/fs/cg[^r]** wklx,
-  deny /sys/firmware/** rwklx,
-  deny /sys/kernel/security/** rwklx,
-  deny /sys/devices/virtual/powercap/** rwklx,
-`
-
-// text is the default profile, for a host that has some of the pieces that distributions ship,
-// and for a runtime that may be confined itself.
-func text(has func(piece string) bool, own string) string {
-	var b strings.Builder
-	// Without it the rules would mean what the installed parser's own version means by them.
-	if has("abi/3.0") {
-		b.WriteString("abi <abi/3.0>,\n")
-	}
-	if has("tunables/global") {
-		b.WriteString("include <tunables/global>\n")
-	} else {
-		b.WriteString("@{PROC}=/proc/\n")
-	}
-	b.WriteString("profile " + DefaultName + " flags=(attach_disconnected, mediate_deleted) {\n")
-	if has("abstractions/base") {
-		b.WriteString("  include <abstractions/base>\n")
-	}
-	b.WriteString(strings.ReplaceAll(rules, "@{profile_name}", DefaultName))
-	if own != "" {
-		b.WriteString("\n  # The runtime itself.\n  signal (receive) peer=" + quote(own) + ",\n")
-	}
-	b.WriteString("}\n")
-	return b.String()
+// secrets are the kernel interfaces that a container may not even read.
+var secrets = []string{
+	"/proc/kcore",                      // kernel memory
+	"/proc/sysrq-trigger",              // reboots the host
+	"/sys/devices/virtual/powercap/**", // power readings are a side channel
+	"/sys/firmware/**",                 // EFI variables and ACPI tables
+	"/sys/kernel/security/**",          // the security policy itself
 }
 
-func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `\"`) + `"` }
+// settings returns patterns for everything in /proc and /sys except the parts that belong to the
+// container: process directories, its IPC namespace's shared memory limits, and cgroups.
+func settings() []string {
+	patterns := []string{"/proc/[^0-9s]**"}
+	patterns = append(patterns, except("/proc/s", "/proc/sys/kernel/shm")...)
+	return append(patterns, except("/sys/", "/sys/fs/cgroup")...)
+}
+
+// except returns patterns for the paths that start with prefix and then differ from keep. A deny
+// rule overrides every allow rule, so an exception has to be left out of the denied patterns.
+func except(prefix, keep string) []string {
+	var patterns []string
+	for i := len(prefix); i < len(keep); i++ {
+		patterns = append(patterns, fmt.Sprintf("%s[^%c]**", keep[:i], keep[i]))
+	}
+	return patterns
+}
+
+// text returns the default profile. has reports whether the host ships a policy file, and own is
+// the profile of the runtime, if it is confined.
+func text(has func(file string) bool, own string) string {
+	// A class of operations without a rule is denied, as mount and pivot_root are here.
+	rules := []string{"capability", "file", "network", "umount", "unix"}
+	rules = append(rules, "signal peer="+DefaultName, "ptrace peer="+DefaultName, "ptrace (readby, tracedby)")
+	for _, supervisor := range []string{"unconfined", own} {
+		if supervisor != "" {
+			rules = append(rules, "signal (receive) peer="+quote(supervisor))
+		}
+	}
+	for _, pattern := range settings() {
+		rules = append(rules, "deny "+pattern+" wlkx")
+	}
+	for _, pattern := range secrets {
+		rules = append(rules, "deny "+pattern+" r")
+	}
+	abi := ""
+	if has("abi/3.0") {
+		abi = "abi <abi/3.0>,\n" // keeps a newer parser from mediating more classes
+	}
+	// The flags let a process use files that were opened outside its root, or deleted since.
+	return fmt.Sprintf("%sprofile %s flags=(attach_disconnected, mediate_deleted) {\n  %s,\n}\n", abi, DefaultName, strings.Join(rules, ",\n  "))
+}
+
+func quote(name string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name) + `"`
+}

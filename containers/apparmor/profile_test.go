@@ -109,11 +109,11 @@ func TestMissing(t *testing.T) {
 
 func TestText(t *testing.T) {
 	bare := text(func(string) bool { return false }, "")
-	if !strings.HasPrefix(bare, "@{PROC}=/proc/\nprofile "+DefaultName+" ") || strings.Contains(bare, "include") || strings.Contains(bare, "profile_name") {
+	if !strings.HasPrefix(bare, "profile "+DefaultName+" ") || strings.Contains(bare, "include") || strings.Contains(bare, "profile_name") {
 		t.Errorf("on a host without pieces:\n%s", bare)
 	}
 	full := text(func(string) bool { return true }, `my "runtime"`)
-	for _, want := range []string{"abi <abi/3.0>,\ninclude <tunables/global>\n", "  include <abstractions/base>\n", `signal (receive) peer="my \"runtime\""`} {
+	for _, want := range []string{"abi <abi/3.0>,\n", `signal (receive) peer="my \"runtime\""`} {
 		if !strings.Contains(full, want) {
 			t.Errorf("without %q:\n%s", want, full)
 		}
