@@ -15,6 +15,7 @@ import (
 	"github.com/skiff-k8s/skiff/containers/monitor"
 	"github.com/skiff-k8s/skiff/containers/record"
 	"github.com/skiff-k8s/skiff/containers/sandbox"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Reasons that containers end with beside what their processes say.
@@ -222,8 +223,8 @@ func (r *Runtime) watch(c *containerState, w *monitor.Watch) {
 			r.log.Warn("lost a container's monitor", "container", id, "err", err)
 			e = r.lastWords(c.record())
 		}
-		if err := r.ended(c, e); err != nil {
-			r.log.Error("end of container not recorded", "container", id, "err", err)
+		if err := panics.Call(r.log, "container-exit", func() error { return r.ended(c, e) }); err != nil {
+			r.log.Error("cannot record container exit", "container", id, "err", err)
 		}
 	}()
 }
@@ -235,7 +236,7 @@ func (r *Runtime) ended(c *containerState, e *monitor.Exit) error {
 		x.State, x.Starting, x.PID = runtimeapi.ContainerState_CONTAINER_EXITED, false, 0
 		if e == nil {
 			x.Finished, x.ExitCode, x.Reason = time.Now(), 255, reasonUnknown
-			x.Message = "the container ended while its monitor was not running; how is not known"
+			x.Message = "the container exited while its monitor was not running; its exit status is unknown"
 			return
 		}
 		x.Finished, x.ExitCode = e.FinishedAt, e.Code

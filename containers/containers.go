@@ -23,7 +23,6 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
-	"google.golang.org/grpc"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/skiff-k8s/skiff/containers/apparmor"
@@ -98,7 +97,7 @@ func New(cfg Config) (*Runtime, error) {
 		return nil, fmt.Errorf("rootDir: %q is not an absolute path", cfg.RootDir)
 	}
 	if cfg.Network == nil {
-		return nil, errors.New("network: none given")
+		return nil, errors.New("network: required")
 	}
 	setDefault(&cfg.StateDir, filepath.Join(cfg.RootDir, "run"))
 	setDefault(&cfg.SocketPath, filepath.Join(cfg.StateDir, "cri.sock"))
@@ -115,7 +114,13 @@ func New(cfg Config) (*Runtime, error) {
 	}
 	for _, dir := range []string{cfg.RootDir, cfg.StateDir, r.sandboxRoot(), r.containerRoot()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, fmt.Errorf("make runtime directory: %w", err)
+			return nil, fmt.Errorf("create runtime directory: %w", err)
+		}
+	}
+	// They may exist with a wider mode, as after a restore from a backup.
+	for _, dir := range []string{r.sandboxRoot(), r.containerRoot(), filepath.Join(cfg.RootDir, "layers"), filepath.Join(cfg.RootDir, "images"), r.sandboxRun(""), r.containerRun("")} {
+		if err := os.Chmod(dir, 0o700); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("restrict access to runtime directory: %w", err)
 		}
 	}
 	var err error
@@ -154,6 +159,14 @@ func hostFacts() (oci.Host, error) {
 		return oci.Host{}, fmt.Errorf("read own capabilities: %w", err)
 	}
 	h := oci.Host{CgroupV2: cgroup.V2(), HugeTLB: cgroup.HasHugeTLB(), Capabilities: caps, MinOOMScoreAdj: -1000}
+	if h.Hostname, err = os.Hostname(); err != nil {
+		return oci.Host{}, fmt.Errorf("read hostname: %w", err)
+	}
+	if _, err := os.Stat("/sys/fs/selinux/enforce"); err == nil {
+		// Until a policy is loaded, every process has the label "kernel".
+		label, _ := os.ReadFile("/proc/self/attr/current")
+		h.SELinux = strings.TrimRight(string(label), "\x00\n") != "kernel"
+	}
 	var nofile unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &nofile); err != nil {
 		return oci.Host{}, fmt.Errorf("read own limits: %w", err)
@@ -190,10 +203,10 @@ func (r *Runtime) Run(ctx context.Context) error {
 		return err
 	}
 	if r.unmappable = r.tryMapping(); r.unmappable != nil {
-		r.log.Info("pods cannot have user namespaces here", "reason", r.unmappable)
+		r.log.Info("user namespaces are unavailable on this host", "reason", r.unmappable)
 	}
 	if err := r.apparmor.Missing(); err != nil {
-		r.log.Warn("containers that name no AppArmor profile run without one", "reason", err)
+		r.log.Warn("the default AppArmor profile is unavailable; containers that specify no profile run unconfined", "reason", err)
 	}
 	if err := r.adopt(ctx); err != nil {
 		return err
@@ -207,7 +220,7 @@ func (r *Runtime) Run(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("listen for streams: %w", err), listener.Close())
 	}
 	r.streams.setAddress(streamListener.Addr())
-	server := grpc.NewServer(grpc.MaxRecvMsgSize(16<<20), grpc.MaxSendMsgSize(16<<20+1<<16))
+	server := newServer(r.log)
 	runtimeapi.RegisterRuntimeServiceServer(server, r)
 	runtimeapi.RegisterImageServiceServer(server, &imageService{r: r})
 	server.RegisterService(&loaderDesc, r)
@@ -250,10 +263,10 @@ const maxSocketPath = 107
 // listen takes the socket over from a runtime that is gone, not from one that lives.
 func (r *Runtime) listen() (net.Listener, error) {
 	if n := len(r.cfg.SocketPath); n > maxSocketPath {
-		return nil, fmt.Errorf("socketPath: %s has %d bytes, the kernel takes %d: choose a shorter directory", r.cfg.SocketPath, n, maxSocketPath)
+		return nil, fmt.Errorf("socketPath: %s has %d bytes, the limit is %d: choose a shorter directory", r.cfg.SocketPath, n, maxSocketPath)
 	}
 	if err := os.MkdirAll(filepath.Dir(r.cfg.SocketPath), 0o700); err != nil {
-		return nil, fmt.Errorf("make socket directory: %w", err)
+		return nil, fmt.Errorf("create socket directory: %w", err)
 	}
 	if c, err := net.Dial("unix", r.cfg.SocketPath); err == nil {
 		_ = c.Close()

@@ -3,6 +3,7 @@ package containers
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -46,7 +47,9 @@ func (s *imageService) list(f *runtimeapi.ImageFilter) []*runtimeapi.Image {
 	}
 	var out []*runtimeapi.Image
 	for _, img := range s.r.images.List() {
-		out = append(out, criImage(img))
+		listed := criImage(img)
+		listed.Spec.Annotations = nil // large labels of a few images would exceed the message size
+		out = append(out, listed)
 	}
 	return out
 }
@@ -94,7 +97,7 @@ func (s *imageService) PullImage(ctx context.Context, req *runtimeapi.PullImageR
 }
 
 func pullError(err error) error {
-	msg := oneLine(err.Error())
+	msg := oneLine(fmt.Sprintf("%.4096s", err)) // it can quote the image or the registry
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return status.FromContextError(err).Err()
@@ -137,7 +140,7 @@ func (s *imageService) ImageFsInfo(context.Context, *runtimeapi.ImageFsInfoReque
 	var cb, ci uint64
 	for _, c := range s.r.allContainers() {
 		id := c.record().ID
-		bytes, inodes := s.r.usage.writable(id, s.r.upper(id))
+		bytes, inodes := s.r.usage.writable(id, s.r.containerDir(id))
 		cb, ci = cb+bytes, ci+inodes
 	}
 	return &runtimeapi.ImageFsInfoResponse{

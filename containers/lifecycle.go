@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/skiff-k8s/skiff/containers/oci"
 	"github.com/skiff-k8s/skiff/containers/record"
 	"github.com/skiff-k8s/skiff/containers/snapshot"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // CreateContainer prepares a container's root file system and spec; no process
@@ -63,12 +65,12 @@ func (r *Runtime) CreateContainer(ctx context.Context, req *runtimeapi.CreateCon
 		c.rec.LogPath = filepath.Join(s.cfg.GetLogDirectory(), p)
 	}
 	if err := os.MkdirAll(r.containerDir(id), 0o700); err != nil {
-		return nil, fmt.Errorf("make container record: %w", err)
+		return nil, fmt.Errorf("create container record: %w", err)
 	}
 	if err := r.updateContainer(c, func(*containerRecord) {}); err != nil {
 		return nil, err
 	}
-	if err := r.prepare(ctx, c, s, img); err != nil {
+	if err := panics.Call(r.log, "cri", func() error { return r.prepare(ctx, c, s, img) }); err != nil {
 		if cerr := r.dropContainer(c); cerr != nil {
 			r.log.Warn("failed container not fully removed", "container", id, "err", cerr)
 			r.mu.Lock()
@@ -92,7 +94,7 @@ func (r *Runtime) resolveImageMounts(ctx context.Context, mounts []*runtimeapi.M
 			continue
 		}
 		if !m.GetReadonly() {
-			return status.Errorf(codes.InvalidArgument, "mounts[%d].readonly: an image is mounted read-only only (%s)", i, m.GetContainerPath())
+			return status.Errorf(codes.InvalidArgument, "mounts[%d].readonly: an image must be mounted read-only (%s)", i, m.GetContainerPath())
 		}
 		img, err := r.images.Ensure(ctx, m.GetImage().GetImage())
 		if errors.Is(err, image.ErrNotFound) {
@@ -139,7 +141,7 @@ func (r *Runtime) start(c *containerState) error {
 	rec := c.record()
 	if rec.LogPath != "" {
 		if err := os.MkdirAll(filepath.Dir(rec.LogPath), 0o755); err != nil {
-			return fmt.Errorf("make log directory: %w", err)
+			return fmt.Errorf("create log directory: %w", err)
 		}
 	}
 	if err := r.updateContainer(c, func(x *containerRecord) { x.Starting = true }); err != nil {
@@ -184,7 +186,7 @@ func (r *Runtime) StopContainer(ctx context.Context, req *runtimeapi.StopContain
 	if err != nil {
 		return nil, err
 	}
-	if err := r.stopContainer(ctx, c, time.Duration(req.GetTimeout())*time.Second); err != nil {
+	if err := r.stopContainer(ctx, c, time.Duration(min(req.GetTimeout(), math.MaxInt32))*time.Second); err != nil {
 		return nil, err
 	}
 	return &runtimeapi.StopContainerResponse{}, nil
@@ -209,7 +211,7 @@ func (r *Runtime) stopContainer(ctx context.Context, c *containerState, grace ti
 			return err
 		}
 		if err != nil {
-			r.log.Warn("the container's AppArmor profile keeps its stop signal away: killed at once", "container", rec.ID, "err", err)
+			r.log.Warn("the container's AppArmor profile blocks its stop signal; killing it immediately", "container", rec.ID, "err", err)
 			grace = 0
 		}
 		timer := time.NewTimer(grace)

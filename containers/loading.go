@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/skiff-k8s/skiff/containers/image"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // CRI has no call to load an image from a file, so the socket serves one of
@@ -52,7 +53,11 @@ func (r *Runtime) load(path string, stream grpc.ServerStream) error {
 	}
 	done := make(chan result, 1)
 	go func() {
-		names, err := r.images.Load(ctx, path)
+		var names []string
+		err := panics.Call(r.log, "image-load", func() (err error) {
+			names, err = r.images.Load(ctx, path)
+			return err
+		})
 		done <- result{names, err}
 	}()
 	tick := time.NewTicker(loadEvery)

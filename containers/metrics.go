@@ -112,7 +112,7 @@ var containerMetrics = []metric{
 	{"container_fs_usage_bytes", "Bytes that the writable layer takes", gauge, []string{"device"}, func(r *reading) []value { return one(r.disk.used, r.disk.label()) }},
 	{"container_fs_writes_bytes_total", "Bytes written", counter, []string{"device"}, func(r *reading) []value { return byDevice("", r.detail.WriteBytes) }},
 	{"container_fs_writes_total", "Writes", counter, []string{"device"}, func(r *reading) []value { return byDevice("", r.detail.WriteCount) }},
-	{"container_hugetlb_max_usage_bytes", "Most bytes of huge pages used", gauge, []string{"pagesize"}, func(r *reading) []value { return byDevice("", r.detail.HugePagesMost) }},
+	{"container_hugetlb_max_usage_bytes", "Peak bytes of huge pages used", gauge, []string{"pagesize"}, func(r *reading) []value { return byDevice("", r.detail.HugePagesMost) }},
 	{"container_hugetlb_usage_bytes", "Bytes of huge pages used", gauge, []string{"pagesize"}, func(r *reading) []value { return byDevice("", r.detail.HugePages) }},
 	{"container_last_seen", "When the container was last seen, as Unix time", gauge, nil, func(r *reading) []value { return one(uint64(r.at.Unix())) }},
 	{"container_memory_cache", "Bytes of page cache", gauge, nil, func(r *reading) []value { return one(r.detail.Cache) }},
@@ -126,12 +126,12 @@ var containerMetrics = []metric{
 	}},
 	{"container_memory_kernel_usage", "Bytes of kernel memory", gauge, nil, func(r *reading) []value { return one(r.detail.KernelMemory) }},
 	{"container_memory_mapped_file", "Bytes of mapped files", gauge, nil, func(r *reading) []value { return one(r.detail.MappedFile) }},
-	{"container_memory_max_usage_bytes", "Most bytes of memory used", gauge, nil, func(r *reading) []value { return one(r.detail.MaxUsage) }},
+	{"container_memory_max_usage_bytes", "Peak bytes of memory used", gauge, nil, func(r *reading) []value { return one(r.detail.MaxUsage) }},
 	{"container_memory_rss", "Bytes of anonymous memory", gauge, nil, func(r *reading) []value { return one(r.stats.RSS) }},
 	{"container_memory_swap", "Bytes in swap", gauge, nil, func(r *reading) []value { return one(r.stats.SwapUsage) }},
 	{"container_memory_usage_bytes", "Bytes of memory used, cache included", gauge, nil, func(r *reading) []value { return one(r.stats.MemoryUsage) }},
 	{"container_memory_working_set_bytes", "Bytes of memory used without inactive cache", gauge, nil, func(r *reading) []value { return one(r.stats.WorkingSet) }},
-	{"container_oom_events_total", "Processes killed for want of memory", counter, nil, func(r *reading) []value { return one(r.detail.OOMKills) }},
+	{"container_oom_events_total", "Processes killed by the OOM killer", counter, nil, func(r *reading) []value { return one(r.detail.OOMKills) }},
 	{"container_pressure_cpu_stalled_seconds_total", "Time in which all tasks waited for CPU", counter, nil, stalled("cpu", true)},
 	{"container_pressure_cpu_waiting_seconds_total", "Time in which some task waited for CPU", counter, nil, stalled("cpu", false)},
 	{"container_pressure_io_stalled_seconds_total", "Time in which all tasks waited for I/O", counter, nil, stalled("io", true)},
@@ -141,7 +141,7 @@ var containerMetrics = []metric{
 	{"container_processes", "Processes", gauge, nil, func(r *reading) []value { return one(r.processes) }},
 	{"container_sockets", "Open sockets", gauge, nil, func(r *reading) []value { return one(r.sockets) }},
 	{"container_spec_cpu_period", "CPU period, microseconds", gauge, nil, func(r *reading) []value { return one(uint64(r.resources.GetCpuPeriod())) }},
-	{"container_spec_cpu_quota", "CPU quota, microseconds a period; none: no series", gauge, nil, func(r *reading) []value {
+	{"container_spec_cpu_quota", "CPU quota, microseconds per period; absent without a quota", gauge, nil, func(r *reading) []value {
 		if q := r.resources.GetCpuQuota(); q > 0 {
 			return one(uint64(q))
 		}
@@ -149,11 +149,11 @@ var containerMetrics = []metric{
 	}},
 	{"container_spec_cpu_shares", "CPU shares", gauge, nil, func(r *reading) []value { return one(uint64(r.resources.GetCpuShares())) }},
 	{"container_spec_memory_limit_bytes", "Memory limit, 0 for none", gauge, nil, func(r *reading) []value { return one(uint64(max(0, r.resources.GetMemoryLimitInBytes()))) }},
-	{"container_spec_memory_reservation_limit_bytes", "Memory that is protected from others' need, 0 for none", gauge, nil, func(r *reading) []value { return one(r.detail.Reservation) }},
+	{"container_spec_memory_reservation_limit_bytes", "Memory that is protected from reclaim, 0 for none", gauge, nil, func(r *reading) []value { return one(r.detail.Reservation) }},
 	{"container_spec_memory_swap_limit_bytes", "Limit of memory and swap, 0 for none", gauge, nil, func(r *reading) []value { return one(uint64(max(0, r.resources.GetMemorySwapLimitInBytes()))) }},
 	{"container_start_time_seconds", "When the container started, as Unix time", gauge, nil, func(r *reading) []value { return one(uint64(r.started.Unix())) }},
 	{"container_threads", "Threads", gauge, nil, func(r *reading) []value { return one(r.detail.Threads) }},
-	{"container_threads_max", "Most threads that may be, 0 for no limit", gauge, nil, func(r *reading) []value { return one(r.detail.MaxThreads) }},
+	{"container_threads_max", "Maximum number of threads, 0 for no limit", gauge, nil, func(r *reading) []value { return one(r.detail.MaxThreads) }},
 	{"container_ulimits_soft", "Soft limits of the container's first process", gauge, []string{"ulimit"}, func(r *reading) []value { return one(r.openFiles, "max_open_files") }},
 }
 
@@ -274,7 +274,7 @@ func (r *Runtime) read(c *containerState) *reading {
 	if err := unix.Prlimit(rec.PID, unix.RLIMIT_NOFILE, nil, &limit); err == nil {
 		out.openFiles = limit.Cur
 	}
-	out.disk.used, _ = r.usage.writable(rec.ID, r.upper(rec.ID))
+	out.disk.used, _ = r.usage.writable(rec.ID, r.containerDir(rec.ID))
 	var st unix.Stat_t
 	var fs unix.Statfs_t
 	if unix.Stat(r.cfg.RootDir, &st) == nil && unix.Statfs(r.cfg.RootDir, &fs) == nil {

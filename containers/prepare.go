@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -20,6 +19,7 @@ import (
 	"github.com/skiff-k8s/skiff/containers/oci"
 	"github.com/skiff-k8s/skiff/containers/record"
 	"github.com/skiff-k8s/skiff/containers/sandbox"
+	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
 // imageName is how clients will see the image named: as the user wrote it, if
@@ -48,7 +48,7 @@ func (r *Runtime) prepare(ctx context.Context, c *containerState, s *sandboxStat
 	rec := c.record()
 	run := r.containerRun(rec.ID)
 	if err := os.MkdirAll(run, 0o700); err != nil {
-		return fmt.Errorf("make container directory: %w", err)
+		return fmt.Errorf("create container directory: %w", err)
 	}
 	ns, err := r.namespaces(c, s)
 	if err != nil {
@@ -66,6 +66,10 @@ func (r *Runtime) prepare(ctx context.Context, c *containerState, s *sandboxStat
 	if err != nil {
 		return err
 	}
+	// libcontainer rejects a path with symbolic links.
+	if rootfs, err = filepath.EvalSymlinks(rootfs); err != nil {
+		return err
+	}
 	volumes, err := r.volumes(ctx, c, img, rootfs)
 	if err != nil {
 		return err
@@ -77,7 +81,7 @@ func (r *Runtime) prepare(ctx context.Context, c *containerState, s *sandboxStat
 		// As other runtimes do for a hostPath of no declared type.
 		if _, err := os.Stat(m.GetHostPath()); errors.Is(err, os.ErrNotExist) {
 			if err := os.MkdirAll(m.GetHostPath(), 0o755); err != nil {
-				return fmt.Errorf("mounts.hostPath: make %s: %w", m.GetHostPath(), err)
+				return fmt.Errorf("mounts.hostPath: create %s: %w", m.GetHostPath(), err)
 			}
 		}
 	}
@@ -132,11 +136,11 @@ func (r *Runtime) makeMappedRootfs(id string, s *sandboxState) (string, error) {
 			err = os.Chmod(d.dir, d.mode) // whatever the umask is
 		}
 		if err != nil && !errors.Is(err, os.ErrExist) {
-			return "", fmt.Errorf("make mount point: %w", err)
+			return "", fmt.Errorf("create mount point: %w", err)
 		}
 	}
 	if err := os.Chown(way, 0, gid); err != nil {
-		return "", fmt.Errorf("make mount point: %w", err)
+		return "", fmt.Errorf("create mount point: %w", err)
 	}
 	return rootfs, nil
 }
@@ -163,10 +167,10 @@ func (r *Runtime) namespaces(c *containerState, s *sandboxState) (oci.Namespaces
 		}
 		rec := target.record()
 		if rec.SandboxID != c.record().SandboxID {
-			return out, status.Errorf(codes.InvalidArgument, "targetID: container %s is of another sandbox", rec.ID)
+			return out, status.Errorf(codes.InvalidArgument, "targetID: container %s belongs to another sandbox", rec.ID)
 		}
 		if rec.State != runtimeapi.ContainerState_CONTAINER_RUNNING {
-			return out, status.Errorf(codes.FailedPrecondition, "targetID: container %s does not run", rec.ID)
+			return out, status.Errorf(codes.FailedPrecondition, "targetID: container %s is not running", rec.ID)
 		}
 		out.PID = "/proc/" + strconv.Itoa(rec.PID) + "/ns/pid"
 	}
@@ -220,18 +224,11 @@ func subPath(root, sub string) (string, error) {
 	if sub == "" {
 		return root, nil
 	}
-	dir, err := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return "", fmt.Errorf("open image: %w", err)
-	}
-	defer func() { _ = unix.Close(dir) }()
-	fd, err := unix.Openat2(dir, filepath.Clean("/" + sub)[1:], &unix.OpenHow{
-		Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS,
-	})
+	f, err := fstree.Resolve(root, sub, fstree.InRoot)
 	if err != nil {
 		return "", status.Errorf(codes.InvalidArgument, "mounts.imageSubPath: %q is not in the image: %v", sub, err)
 	}
-	defer func() { _ = unix.Close(fd) }()
+	defer f.Close()
 	// The image is mounted read-only: the name stays what it is.
-	return os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
+	return os.Readlink(fstree.ProcPath(f))
 }

@@ -35,7 +35,10 @@ func Down(ctx context.Context, cfg Config) error {
 	}
 	if c, err := net.Dial("unix", cfg.SocketPath); err == nil {
 		_ = c.Close()
-		return fmt.Errorf("socket %s: its runtime still runs; end it first", cfg.SocketPath)
+		return fmt.Errorf("socket %s: the runtime is still running; stop it first", cfg.SocketPath)
+	}
+	if err := checkOwned(cfg); err != nil {
+		return err
 	}
 	r := &Runtime{cfg: cfg, log: cfg.Logger}
 	var errs []error
@@ -64,7 +67,7 @@ func Down(ctx context.Context, cfg Config) error {
 	each(filepath.Join(cfg.StateDir, "sandboxes"), func(id string) error { return r.downSandbox(ctx, id) })
 	each(r.sandboxRoot(), func(id string) error { return r.downSandbox(ctx, id) })
 	if len(errs) > 0 {
-		return fmt.Errorf("take containers down: %w", errors.Join(errs...))
+		return fmt.Errorf("remove containers: %w", errors.Join(errs...))
 	}
 	_ = note(cgroup.At(cfg.CgroupRoot).RemoveEmpty())
 	// Not an error: another data directory's containers may be there.
@@ -75,6 +78,22 @@ func Down(ctx context.Context, cfg Config) error {
 		_ = note(err)
 	}
 	return errors.Join(errs...)
+}
+
+// checkOwned rejects directories that hold containers or sandboxes of another program. A runtime
+// creates both markers before its first container.
+func checkOwned(cfg Config) error {
+	for _, d := range []struct{ dir, marker string }{{cfg.RootDir, "images/index"}, {cfg.StateDir, "boot_id"}} {
+		if _, err := os.Stat(filepath.Join(d.dir, d.marker)); err == nil {
+			continue
+		}
+		for _, kind := range []string{"containers", "sandboxes"} {
+			if entries, _ := os.ReadDir(filepath.Join(d.dir, kind)); len(entries) > 0 {
+				return fmt.Errorf("%s does not belong to skiff's container runtime (%s is missing): nothing was removed", d.dir, d.marker)
+			}
+		}
+	}
+	return nil
 }
 
 func (r *Runtime) downContainer(id string) error {

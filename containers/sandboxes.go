@@ -17,6 +17,7 @@ import (
 	"github.com/skiff-k8s/skiff/containers/cgroup"
 	"github.com/skiff-k8s/skiff/containers/record"
 	"github.com/skiff-k8s/skiff/containers/sandbox"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // RunPodSandbox makes a sandbox and connects it.
@@ -45,13 +46,13 @@ func (r *Runtime) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandb
 		s.rec.Cgroup, s.rec.Own = filepath.Join(r.cfg.CgroupRoot, id), true
 	}
 	if err := os.MkdirAll(r.sandboxDir(id), 0o700); err != nil {
-		return nil, fmt.Errorf("make sandbox record: %w", err)
+		return nil, fmt.Errorf("create sandbox record: %w", err)
 	}
 	// First the record, so that whatever comes next is found after a kill.
 	if err := r.updateSandbox(s, func(*sandboxRecord) {}); err != nil {
 		return nil, err
 	}
-	if err := r.makeSandbox(ctx, s); err != nil {
+	if err := panics.Call(r.log, "cri", func() error { return r.makeSandbox(ctx, s) }); err != nil {
 		if cerr := r.dropSandbox(context.WithoutCancel(ctx), s); cerr != nil {
 			r.log.Warn("failed sandbox not fully removed", "sandbox", id, "err", cerr)
 			r.mu.Lock()
@@ -72,7 +73,7 @@ func (r *Runtime) makeSandbox(ctx context.Context, s *sandboxState) error {
 	rec := s.record()
 	sc := r.sandboxConfig(rec.ID, s.cfg)
 	if err := sandbox.Create(sc); err != nil {
-		return fmt.Errorf("make sandbox: %w", err)
+		return fmt.Errorf("create sandbox: %w", err)
 	}
 	var ips []string
 	if sc.Net {
@@ -106,7 +107,7 @@ func (r *Runtime) checkUserNamespace(u *runtimeapi.UserNamespace) error {
 			root = root || m.GetContainerId() == 0 && m.GetLength() > 0
 			for _, o := range ids[:i] {
 				if overlap(m.GetContainerId(), o.GetContainerId(), m.GetLength(), o.GetLength()) || overlap(m.GetHostId(), o.GetHostId(), m.GetLength(), o.GetLength()) {
-					return status.Errorf(codes.InvalidArgument, "usernsOptions.%s: two mappings have IDs in common", field)
+					return status.Errorf(codes.InvalidArgument, "usernsOptions.%s: mappings overlap", field)
 				}
 			}
 		}

@@ -119,7 +119,6 @@ func (r *Runtime) containerRun(id string) string {
 	return filepath.Join(r.cfg.StateDir, "containers", id)
 }
 func (r *Runtime) rootfs(id string) string   { return filepath.Join(r.containerRun(id), "rootfs") }
-func (r *Runtime) upper(id string) string    { return filepath.Join(r.containerDir(id), "upper") }
 func (r *Runtime) exitFile(id string) string { return filepath.Join(r.containerDir(id), "exit.json") }
 
 // mappedRootfs is where the root file system of a container with a user

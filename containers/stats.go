@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -76,9 +77,14 @@ func (u *usageCache) writable(id, dir string) (bytes, inodes uint64) {
 	if ok && time.Since(d.at) < diskFresh {
 		return d.bytes, d.inodes
 	}
-	b, i, err := snapshot.Usage(dir)
-	if err != nil {
-		return d.bytes, d.inodes
+	var b, i uint64
+	// Volumes that the image declares are the container's own storage too.
+	for _, part := range []string{"upper", "volumes"} {
+		bytes, inodes, err := snapshot.Usage(filepath.Join(dir, part))
+		if err != nil {
+			return d.bytes, d.inodes
+		}
+		b, i = b+bytes, i+inodes
 	}
 	u.mu.Lock()
 	u.disk[id] = diskReading{time.Now(), b, i}
@@ -91,7 +97,7 @@ func u64(v uint64) *runtimeapi.UInt64Value { return &runtimeapi.UInt64Value{Valu
 func (r *Runtime) containerStats(c *containerState) *runtimeapi.ContainerStats {
 	rec := c.record()
 	now := time.Now()
-	bytes, inodes := r.usage.writable(rec.ID, r.upper(rec.ID))
+	bytes, inodes := r.usage.writable(rec.ID, r.containerDir(rec.ID))
 	out := &runtimeapi.ContainerStats{
 		Attributes: &runtimeapi.ContainerAttributes{
 			Id: rec.ID, Metadata: c.cfg.GetMetadata(), Labels: c.cfg.GetLabels(), Annotations: c.cfg.GetAnnotations(),

@@ -207,7 +207,7 @@ func (g Group) Child(name string) (map[string]string, error) {
 		controller, dir = "freezer", filepath.Join(mountRoot, "freezer", g.path, name)
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return nil, fmt.Errorf("make cgroup: %w", err)
+		return nil, fmt.Errorf("create cgroup: %w", err)
 	}
 	return map[string]string{controller: dir}, nil
 }

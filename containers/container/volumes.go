@@ -4,13 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
 // CopyVolume fills dir, which it makes, with what the image has at path inside
@@ -18,34 +17,21 @@ import (
 // the image lacks gives an empty directory.
 func CopyVolume(rootfs, path, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("make volume: %w", err)
+		return fmt.Errorf("create volume: %w", err)
 	}
 	if err := os.Chmod(dir, 0o755); err != nil { // whatever the umask is
-		return fmt.Errorf("make volume: %w", err)
+		return fmt.Errorf("create volume: %w", err)
 	}
-	root, err := unix.Open(rootfs, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return fmt.Errorf("open root file system: %w", err)
-	}
-	defer func() { _ = unix.Close(root) }()
-	fd, err := unix.Openat2(root, strings.TrimPrefix(path, "/"), &unix.OpenHow{
-		Flags:   unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC,
-		Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS,
-	})
+	from, err := fstree.Resolve(rootfs, path+"/", fstree.InRoot)
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("open volume %s of the image: %w", path, err)
 	}
-	defer func() { _ = unix.Close(fd) }()
-	// By way of the descriptor: no link on the way can lead outside.
-	from := fmt.Sprintf("/proc/self/fd/%d", fd)
-	err = filepath.WalkDir(from+"/", func(p string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		return copyEntry(p, filepath.Join(dir, strings.TrimPrefix(p, from)), d)
+	defer from.Close()
+	err = fstree.Walk(fstree.ProcPath(from), func(e *fstree.Entry) error {
+		return copyEntry(e, filepath.Join(dir, filepath.Join(e.Names...)))
 	})
 	if err != nil {
 		return fmt.Errorf("copy volume %s of the image: %w", path, err)
@@ -53,28 +39,25 @@ func CopyVolume(rootfs, path, dir string) error {
 	return nil
 }
 
-func copyEntry(from, to string, d fs.DirEntry) error {
-	info, err := d.Info()
-	if err != nil {
-		return err
-	}
-	st := info.Sys().(*syscall.Stat_t)
-	switch {
-	case d.IsDir():
+func copyEntry(e *fstree.Entry, to string) error {
+	st := &e.Stat
+	switch st.Mode & unix.S_IFMT {
+	case unix.S_IFDIR:
 		if err := os.Mkdir(to, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 			return err
 		}
-	case d.Type()&os.ModeSymlink != 0:
-		target, err := os.Readlink(from)
+	case unix.S_IFLNK:
+		var target [unix.PathMax]byte
+		n, err := unix.Readlinkat(int(e.Handle.Fd()), "", target[:])
 		if err != nil {
 			return err
 		}
-		if err := os.Symlink(target, to); err != nil {
+		if err := os.Symlink(string(target[:n]), to); err != nil {
 			return err
 		}
 		return os.Lchown(to, int(st.Uid), int(st.Gid))
-	case d.Type().IsRegular():
-		if err := copyFile(from, to); err != nil {
+	case unix.S_IFREG:
+		if err := copyFile(fstree.ProcPath(e.Handle), to); err != nil {
 			return err
 		}
 	default:

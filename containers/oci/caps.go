@@ -116,6 +116,9 @@ func capabilities(defaults []string, sec *runtimeapi.LinuxContainerSecurityConte
 	if err != nil {
 		return nil, err
 	}
+	for _, c := range ambient {
+		set[c] = true // the kernel raises only permitted capabilities
+	}
 	list := []string{}
 	for _, c := range allCapabilities {
 		if set[c] && slices.Contains(available, c) {

@@ -12,6 +12,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 //go:embed bin
@@ -109,25 +111,11 @@ func (p Program) Extract(dir string) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("extract %s: %w", p, err)
 	}
-	tmp, err := os.CreateTemp(dir, ".tmp-*")
+	err = atomicfile.Fill(path, 0o755, atomicfile.Durable, func(w io.Writer) error {
+		_, err := io.Copy(w, in)
+		return err
+	})
 	if err != nil {
-		return "", fmt.Errorf("extract %s: %w", p, err)
-	}
-	_, err = io.Copy(tmp, in)
-	if err == nil {
-		err = tmp.Chmod(0o755)
-	}
-	if err == nil {
-		err = tmp.Sync()
-	}
-	if cerr := tmp.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(tmp.Name())
 		return "", fmt.Errorf("extract %s: %w", p, err)
 	}
 	return path, nil

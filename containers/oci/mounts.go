@@ -32,6 +32,11 @@ func mounts(spec *specs.Spec, in Input) error {
 		// namespace does not own: it can only be bound.
 		list[4] = specs.Mount{Destination: "/sys", Type: "bind", Source: "/sys", Options: []string{"rbind", "nosuid", "noexec", "nodev", "ro"}}
 	}
+	if in.Host.CgroupV2 && sec.GetPrivileged() {
+		// In the host's cgroup namespace, a new mount would reset options of
+		// the host's hierarchy, such as nsdelegate.
+		list[5] = specs.Mount{Destination: "/sys/fs/cgroup", Type: "bind", Source: "/sys/fs/cgroup", Options: []string{"rbind", "rprivate", "nosuid", "noexec", "nodev", "rw"}}
+	}
 	file := func(source, destination string) {
 		if source != "" {
 			opts := []string{"rbind", "rprivate", "rw"}

@@ -106,7 +106,7 @@ func TestUsers(t *testing.T) {
 		"image's name":     {image: "bob", want: specs.User{UID: 1000, GID: 1001, AdditionalGids: []uint32{1001, 10}}},
 		"name and group":   {image: "bob:wheel", want: specs.User{UID: 1000, GID: 10, AdditionalGids: []uint32{10}}},
 		"numbers":          {image: "5:6", want: specs.User{UID: 5, GID: 6, AdditionalGids: []uint32{6}}},
-		"a name of digits": {image: "7", want: specs.User{UID: 70, GID: 71, AdditionalGids: []uint32{71}}},
+		"a name of digits": {image: "7", want: specs.User{UID: 7, AdditionalGids: []uint32{0}}},
 		"unknown name":     {image: "alice", bad: true},
 		"unknown group":    {image: "bob:nope", bad: true},
 		"user overrides":   {image: "bob", sec: &runtimeapi.LinuxContainerSecurityContext{RunAsUser: i64(0)}, want: specs.User{AdditionalGids: []uint32{0, 10}}},

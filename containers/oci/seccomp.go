@@ -3,26 +3,43 @@ package oci
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
 // seccomp chooses the filter. A privileged container has none.
 func seccomp(sec *runtimeapi.LinuxContainerSecurityContext, caps *specs.LinuxCapabilities) (*specs.LinuxSeccomp, error) {
-	p := sec.GetSeccomp()
-	if sec.GetPrivileged() || p == nil {
+	if sec.GetPrivileged() {
 		return nil, nil
 	}
+	p := sec.GetSeccomp()
+	if p == nil {
+		old := sec.GetSeccompProfilePath() //nolint:staticcheck // deprecated, but older clients set only this
+		switch ref, local := strings.CutPrefix(old, "localhost/"); {
+		case old == "", old == "unconfined":
+			return nil, nil
+		case old == "runtime/default", old == "docker/default":
+			return defaultSeccomp(caps.Bounding), nil
+		case local:
+			p = &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_Localhost, LocalhostRef: ref}
+		default:
+			return nil, errField("securityContext.seccompProfilePath", "unknown profile %q", old)
+		}
+	}
 	switch p.GetProfileType() {
+	case runtimeapi.SecurityProfile_Unconfined:
+		return nil, nil
 	case runtimeapi.SecurityProfile_RuntimeDefault:
 		return defaultSeccomp(caps.Bounding), nil
 	case runtimeapi.SecurityProfile_Localhost:
-		b, err := os.ReadFile(p.GetLocalhostRef())
+		b, err := fstree.ReadFile("/", p.GetLocalhostRef(), maxSeccompProfile)
 		if err != nil {
 			return nil, errField("securityContext.seccompProfile.localhostProfile", "%w", err)
 		}
@@ -32,8 +49,10 @@ func seccomp(sec *runtimeapi.LinuxContainerSecurityContext, caps *specs.LinuxCap
 		}
 		return out, nil
 	}
-	return nil, nil
+	return nil, errField("securityContext.seccompProfile", "unknown type %d", p.GetProfileType())
 }
+
+const maxSeccompProfile = 1 << 20
 
 // architectures whose system calls the filter judges, by GOARCH: the machine's
 // own and those it runs besides.
@@ -146,8 +165,13 @@ func defaultSeccomp(caps []string) *specs.LinuxSeccomp {
 	for _, persona := range []uint64{0x0, 0x8, 0x20000, 0x20008, 0xffffffff} {
 		out.Syscalls = append(out.Syscalls, allow("personality", specs.LinuxSeccompArg{Index: 0, Value: persona, Op: specs.OpEqualTo}))
 	}
-	// AF_VSOCK reaches the hypervisor past every network policy.
-	out.Syscalls = append(out.Syscalls, allow("socket", specs.LinuxSeccompArg{Index: 0, Value: 40, Op: specs.OpNotEqual}))
+	// AF_ALG exposes the kernel's cryptography drivers, and AF_VSOCK reaches the
+	// hypervisor past every network policy. No range is open at the top: the
+	// filter compares 64 bits, of which the kernel ignores the upper half.
+	out.Syscalls = append(out.Syscalls, allow("socket", specs.LinuxSeccompArg{Index: 0, Value: unix.AF_ALG, Op: specs.OpLessThan}))
+	for _, family := range []uint64{unix.AF_NFC, unix.AF_KCM, unix.AF_QIPCRTR, unix.AF_SMC, unix.AF_XDP, unix.AF_MCTP} {
+		out.Syscalls = append(out.Syscalls, allow("socket", specs.LinuxSeccompArg{Index: 0, Value: family, Op: specs.OpEqualTo}))
+	}
 	if !slices.Contains(caps, "CAP_SYS_ADMIN") {
 		// No new namespaces. clone3 passes its flags by pointer, where a filter
 		// cannot look: ENOSYS makes the C library fall back to clone.

@@ -7,6 +7,7 @@
 package oci
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -67,11 +68,18 @@ type Host struct {
 	MinOOMScoreAdj int
 	// Capabilities that can be given at all; nil for all that are known.
 	Capabilities []string
+	// SELinux is whether the host has SELinux enabled.
+	SELinux bool
+	// Hostname is the HOSTNAME of sandboxes that have none of their own.
+	Hostname string
 }
 
 // Build makes the spec.
 func Build(in Input) (*specs.Spec, error) {
 	sec := in.Container.GetLinux().GetSecurityContext()
+	if err := checkSupported(in); err != nil {
+		return nil, err
+	}
 	args, err := arguments(in.Container, in.Image)
 	if err != nil {
 		return nil, err
@@ -114,6 +122,9 @@ func Build(in Input) (*specs.Spec, error) {
 		spec.Linux.ReadonlyPaths = sec.GetReadonlyPaths()
 	}
 	if err := mounts(spec, in); err != nil {
+		return nil, err
+	}
+	if err := setHome(spec); err != nil {
 		return nil, err
 	}
 	if err := devices(spec, in); err != nil {
@@ -167,7 +178,7 @@ func environment(in Input) []string {
 	if in.Container.GetTty() {
 		add("TERM=xterm")
 	}
-	if h := in.Sandbox.GetHostname(); h != "" {
+	if h := cmp.Or(in.Sandbox.GetHostname(), in.Host.Hostname); h != "" {
 		add("HOSTNAME=" + h)
 	}
 	for _, kv := range in.Image.Config.Env {

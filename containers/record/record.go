@@ -10,9 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
-	"golang.org/x/sys/unix"
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // Header is embedded in every record.
@@ -34,30 +33,8 @@ func Save(path string, v any, durable bool) error {
 }
 
 // Write is Save for bytes.
-func Write(path string, b []byte, durable bool) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), ".tmp-*")
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
-		}
-	}()
-	_, err = f.Write(b)
-	if err == nil && durable {
-		err = unix.Fdatasync(int(f.Fd()))
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return nil
+func Write(path string, b []byte, durable bool) error {
+	return atomicfile.Write(path, b, 0o600, atomicfile.Durability(durable))
 }
 
 // Load reads the record at path into v and checks that its version is at most max.
@@ -72,7 +49,7 @@ func Load(path string, v any, max int) error {
 		return fmt.Errorf("parse %s: %w", path, err)
 	}
 	if h.Version > max {
-		return fmt.Errorf("%s has format %d, this skiff knows %d: %w", path, h.Version, max, ErrNewer)
+		return fmt.Errorf("%s has format %d, this skiff supports %d: %w", path, h.Version, max, ErrNewer)
 	}
 	if err := json.Unmarshal(b, v); err != nil {
 		return fmt.Errorf("parse %s: %w", path, err)

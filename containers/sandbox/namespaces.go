@@ -15,6 +15,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/containers/monitor"
 	"github.com/skiff-k8s/skiff/containers/record"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const pauseVersion = 1
@@ -50,7 +51,7 @@ func makeNamespaces(cfg Config) error {
 	}
 	return onThread(func(tid int) error {
 		if err := unix.Unshare(flags); err != nil {
-			return fmt.Errorf("make namespaces: %w", err)
+			return fmt.Errorf("create namespaces: %w", err)
 		}
 		if err := pin(cfg, fmt.Sprintf("/proc/self/task/%d/ns", tid)); err != nil {
 			return err
@@ -65,7 +66,7 @@ func onThread(f func(tid int) error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() // never unlocked
-		done <- f(unix.Gettid())
+		done <- panics.Call(nil, "sandbox", func() error { return f(unix.Gettid()) })
 	}()
 	return <-done
 }
@@ -95,14 +96,14 @@ func fromProcess(cfg Config) error {
 	// It ends with this pipe unless it is told that its record is on disk.
 	wait, confirm, err := os.Pipe()
 	if err != nil {
-		return fmt.Errorf("make namespaces: %w", err)
+		return fmt.Errorf("create namespaces: %w", err)
 	}
 	defer confirm.Close()
 	cmd.ExtraFiles = []*os.File{wait}
 	err = cmd.Start()
 	wait.Close()
 	if err != nil {
-		return fmt.Errorf("make namespaces: %w", err)
+		return fmt.Errorf("create namespaces: %w", err)
 	}
 	pid := cmd.Process.Pid
 	end := func() {
@@ -228,7 +229,7 @@ func configure(cfg Config) error {
 	}
 	for key, value := range cfg.Sysctls {
 		if !namespaced(key, cfg) {
-			return fmt.Errorf("sysctls: %s is not of a namespace that this pod has to itself", key)
+			return fmt.Errorf("sysctls: %s is not namespaced, or the pod shares that namespace with the host", key)
 		}
 		if err := setSysctl(key, value); err != nil {
 			return err
@@ -239,7 +240,7 @@ func configure(cfg Config) error {
 
 // namespaced keeps a pod from setting what is the host's.
 func namespaced(key string, cfg Config) bool {
-	k := strings.ReplaceAll(key, "/", ".")
+	k := strings.ReplaceAll(sysctlPath(key), "/", ".")
 	switch {
 	case strings.HasPrefix(k, "net."):
 		return cfg.Net
@@ -249,13 +250,17 @@ func namespaced(key string, cfg Config) bool {
 	return false
 }
 
-func setSysctl(key, value string) error {
-	// With a slash as separator, dots belong to names (net/ipv4/conf/eth0.1/…).
-	file := key
-	if !strings.Contains(key, "/") {
-		file = strings.ReplaceAll(key, ".", "/")
+// sysctlPath is the file of a key below /proc/sys. The first separator decides: the other one
+// stands for a dot within a name, as in net.ipv4.conf.eth0/1.forwarding (sysctl.d(5)).
+func sysctlPath(key string) string {
+	if i := strings.IndexAny(key, "./"); i >= 0 && key[i] == '.' {
+		key = strings.NewReplacer(".", "/", "/", ".").Replace(key)
 	}
-	file = filepath.Join("/proc/sys", filepath.Clean("/"+file))
+	return filepath.Clean("/" + key)[1:]
+}
+
+func setSysctl(key, value string) error {
+	file := filepath.Join("/proc/sys", sysctlPath(key))
 	if err := os.WriteFile(file, []byte(value), 0); err != nil {
 		return fmt.Errorf("sysctls: set %s to %q: %w", key, value, err)
 	}

@@ -73,7 +73,7 @@ func Create(cfg Config) (err error) {
 		}
 	}()
 	if err := os.MkdirAll(filepath.Join(cfg.Dir, "ns"), 0o700); err != nil {
-		return fmt.Errorf("make sandbox directory: %w", err)
+		return fmt.Errorf("create sandbox directory: %w", err)
 	}
 	if err := writeFiles(cfg); err != nil {
 		return err
@@ -88,7 +88,7 @@ func Create(cfg Config) (err error) {
 
 func mountShm(dir string) error {
 	if err := os.MkdirAll(dir, 0o1777); err != nil {
-		return fmt.Errorf("make shared memory: %w", err)
+		return fmt.Errorf("create shared memory: %w", err)
 	}
 	if err := unix.Mount("shm", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=1777,size=65536k"); err != nil {
 		return fmt.Errorf("mount shared memory: %w", err)

@@ -99,7 +99,7 @@ func (t *Tree) Ensure(name string, l Limits) error {
 				continue
 			}
 			if err := os.MkdirAll(filepath.Join(root, name), 0o755); err != nil {
-				return fmt.Errorf("make cgroup %s of %s: %w", name, c, err)
+				return fmt.Errorf("create cgroup %s of %s: %w", name, c, err)
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func (t *Tree) ensureV2(name string) error {
 		}
 		dir = filepath.Join(dir, part)
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("make cgroup %s: %w", dir, err)
+			return fmt.Errorf("create cgroup %s: %w", dir, err)
 		}
 	}
 	return nil
@@ -173,7 +173,7 @@ func (t *Tree) Limit(name string, l Limits) error {
 // away; one that is not there is no error.
 func (t *Tree) Remove(name string) error {
 	if strings.Trim(name, "/.") == "" {
-		return fmt.Errorf("refuse to remove the root cgroup")
+		return fmt.Errorf("cannot remove the root cgroup")
 	}
 	var errs []error
 	for c := range t.roots {

@@ -1,0 +1,34 @@
+package containers
+
+import (
+	"context"
+	"log/slog"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
+)
+
+// newServer returns a gRPC server on which a panic fails only the call that caused it.
+func newServer(log *slog.Logger) *grpc.Server {
+	call := func(f func() error) error {
+		err := panics.Call(log, "cri", f)
+		if panics.Is(err) {
+			return status.Error(codes.Internal, err.Error())
+		}
+		return err
+	}
+	return grpc.NewServer(grpc.MaxRecvMsgSize(16<<20), grpc.MaxSendMsgSize(16<<20+1<<16),
+		grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (resp any, err error) {
+			err = call(func() (err error) {
+				resp, err = handle(ctx, req)
+				return err
+			})
+			return resp, err
+		}),
+		grpc.StreamInterceptor(func(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+			return call(func() error { return handle(server, stream) })
+		}))
+}
