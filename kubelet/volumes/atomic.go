@@ -10,6 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
 // File is one file of a projected volume.
@@ -44,12 +48,12 @@ func writeAtomically(dir string, payload map[string]File, own func(dir string) e
 		return false, fmt.Errorf("read link to current data: %w", err)
 	}
 	if old != "" && shows(dir, old, clean) {
-		return false, nil
+		return false, linkNames(dir, clean) // the last writer may have been killed before this step
 	}
 
 	next, err := os.MkdirTemp(dir, time.Now().UTC().Format("..2006_01_02_15_04_05."))
 	if err != nil {
-		return false, fmt.Errorf("make data directory: %w", err)
+		return false, fmt.Errorf("create data directory: %w", err)
 	}
 	fail := func(err error) (bool, error) { return false, errors.Join(err, os.RemoveAll(next)) }
 	// Programs of any user read it; the umask must not decide.
@@ -57,7 +61,7 @@ func writeAtomically(dir string, payload map[string]File, own func(dir string) e
 		return fail(err)
 	}
 	for name, f := range clean {
-		if err := writeFile(filepath.Join(next, name), f); err != nil {
+		if err := writeFile(next, name, f); err != nil {
 			return fail(fmt.Errorf("write %s: %w", name, err))
 		}
 	}
@@ -129,14 +133,11 @@ func removeOldData(dir, current string) error {
 	return nil
 }
 
-func writeFile(name string, f File) error {
-	dir := filepath.Dir(name)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+func writeFile(dir, name string, f File) error {
+	if err := makeAll(dir, path.Dir(name), 0o755); err != nil {
 		return err
 	}
-	if err := os.Chmod(dir, 0o755); err != nil {
-		return err
-	}
+	name = filepath.Join(dir, name)
 	if err := os.WriteFile(name, f.Data, 0o600); err != nil {
 		return err
 	}
@@ -150,41 +151,25 @@ func writeFile(name string, f File) error {
 
 // shows tells whether the data directory has exactly the payload already.
 func shows(dir, data string, payload map[string]File) bool {
-	base := filepath.Join(dir, data)
-	seen := 0
-	err := filepath.WalkDir(base, func(p string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if d.IsDir() {
+	handle, err := fstree.Resolve(dir, data, fstree.Beneath)
+	if err != nil {
+		return false
+	}
+	defer handle.Close()
+	base, seen := fstree.ProcPath(handle), 0
+	err = fstree.Walk(base, func(e *fstree.Entry) error {
+		if e.Stat.Mode&unix.S_IFMT == unix.S_IFDIR {
 			return nil
 		}
-		rel, err := filepath.Rel(base, p)
-		if err != nil {
-			return err
-		}
-		f, ok := payload[rel]
-		if !ok {
-			return fs.SkipAll
-		}
-		raw, err := os.ReadFile(p)
-		if err != nil || !bytes.Equal(raw, f.Data) {
+		name := path.Join(e.Names...)
+		f, ok := payload[name]
+		if raw, err := fstree.ReadFile(base, name, int64(len(f.Data))); !ok || err != nil || !bytes.Equal(raw, f.Data) {
 			return fs.ErrInvalid
 		}
 		seen++
 		return nil
 	})
-	if err != nil || seen != len(payload) {
-		return false
-	}
-	count := 0
-	_ = filepath.WalkDir(base, func(_ string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() {
-			count++
-		}
-		return nil
-	})
-	return count == len(payload)
+	return err == nil && seen == len(payload)
 }
 
 // payloadPath refuses paths that leave the volume or collide with its own names.

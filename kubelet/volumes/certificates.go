@@ -86,7 +86,7 @@ func (c *certificates) of(uid types.UID, source string) *certificate {
 // get returns the key and the chain of a source, as PEM, and when to come again.
 func (c *certificates) get(ctx context.Context, pod *corev1.Pod, source string, p *corev1.PodCertificateProjection) (*certificate, time.Time, error) {
 	if c.client == nil {
-		return nil, time.Time{}, errors.New("a kubelet without API server cannot get pod certificates")
+		return nil, time.Time{}, errors.New("a standalone kubelet cannot get pod certificates")
 	}
 	have := c.of(pod.UID, source)
 	now := c.clock.Now()

@@ -14,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/skiff-k8s/skiff/host/mount"
+	"github.com/skiff-k8s/skiff/internal/fstree"
 	"github.com/skiff-k8s/skiff/kubelet/environ"
 )
 
@@ -33,7 +35,7 @@ func (m *Manager) Mounts(pod *corev1.Pod, c *corev1.Container, env []environ.Var
 		if err != nil {
 			return nil, err
 		}
-		mnt := &runtimeapi.Mount{ContainerPath: containerPath(c, vm.MountPath), HostPath: st.path, Readonly: vm.ReadOnly || st.readOnly, Propagation: propagation(vm.MountPropagation)}
+		mnt := &runtimeapi.Mount{ContainerPath: containerPath(c, vm.MountPath), HostPath: st.path, Readonly: vm.ReadOnly || st.readOnly, Propagation: propagation(vm.MountPropagation), MountOptions: st.options}
 		if st.image {
 			mnt.Image = &runtimeapi.ImageSpec{Image: images[vm.Name], UserSpecifiedImage: imageOf(pod, vm.Name)}
 			mnt.ImageSubPath, mnt.HostPath = sub, ""
@@ -80,13 +82,20 @@ func subPath(vm *corev1.VolumeMount, env []environ.Var) (string, error) {
 	if vm.SubPathExpr != "" {
 		lookup := environ.Lookup(env)
 		var missing []string
+		expanded := 0
 		sub = environ.Expand(vm.SubPathExpr, func(name string) (string, bool) {
 			v, ok := lookup(name)
 			if !ok || v == "" {
 				missing = append(missing, name)
 			}
+			if expanded += len(v); expanded > unix.PathMax {
+				return "", true
+			}
 			return v, true
 		})
+		if expanded > unix.PathMax {
+			return "", fmt.Errorf("subPathExpr of volumeMount %q expands to more than %d bytes", vm.Name, unix.PathMax)
+		}
 		if len(missing) > 0 {
 			return "", fmt.Errorf("missing value for %s", strings.Join(missing, ", "))
 		}
@@ -113,20 +122,16 @@ func (m *Manager) bindSubPath(pod *corev1.Pod, c *corev1.Container, vm *corev1.V
 	if err != nil {
 		return "", err
 	}
-	root, err := os.OpenRoot(st.path)
-	if err != nil {
-		return "", err
-	}
-	defer root.Close()
-	if _, err := root.Stat(sub); errors.Is(err, fs.ErrNotExist) {
-		if err := makeAll(root, sub, fi.Mode()); err != nil {
+	f, err := fstree.Resolve(st.path, sub, fstree.Beneath)
+	if errors.Is(err, fs.ErrNotExist) {
+		if st.immutable {
+			return "", fmt.Errorf("%q does not exist and cannot be created in a read-only volume", sub)
+		}
+		if err := makeAll(st.path, sub, fi.Mode()); err != nil {
 			return "", err
 		}
-	} else if err != nil {
-		return "", err
+		f, err = fstree.Resolve(st.path, sub, fstree.Beneath)
 	}
-	// Not to hang on a pipe that nobody writes to.
-	f, err := root.OpenFile(sub, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return "", err
 	}
@@ -136,10 +141,11 @@ func (m *Manager) bindSubPath(pod *corev1.Pod, c *corev1.Container, vm *corev1.V
 		return "", err
 	}
 	target := filepath.Join(m.PodDir(pod.UID), "volume-subpaths", vm.Name, c.Name, strconv.Itoa(index))
-	if err := m.cfg.Mounts.Unmount(target); err != nil {
+	if err := mount.UnmountAll(m.cfg.Mounts, target); err != nil {
 		return "", err
 	}
-	if err := os.RemoveAll(target); err != nil {
+	// Not recursively: if it is still mounted, its content is the volume's.
+	if err := os.Remove(target); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
 	if part.IsDir() {
@@ -150,29 +156,40 @@ func (m *Manager) bindSubPath(pod *corev1.Pod, c *corev1.Container, vm *corev1.V
 	if err != nil {
 		return "", err
 	}
-	if err := m.cfg.Mounts.Bind("/proc/self/fd/"+strconv.Itoa(int(f.Fd())), target, false); err != nil {
+	if err := m.cfg.Mounts.Bind(fstree.ProcPath(f), target, false); err != nil {
 		return "", err
 	}
 	return target, nil
 }
 
 // makeAll makes directories with the volume's own permissions.
-func makeAll(root *os.Root, sub string, mode fs.FileMode) error {
-	path := ""
+func makeAll(root, sub string, mode fs.FileMode) error {
+	parent := "."
 	for _, part := range strings.Split(sub, "/") {
-		path = filepath.Join(path, part)
-		err := root.Mkdir(path, mode.Perm())
-		if errors.Is(err, fs.ErrExist) {
-			continue
-		}
-		if err != nil {
+		if err := makeOne(root, parent, part, mode); err != nil {
 			return err
 		}
-		if err := root.Chmod(path, mode.Perm()|mode&(fs.ModeSetgid|fs.ModeSticky)); err != nil {
-			return err
-		}
+		parent = filepath.Join(parent, part)
 	}
 	return nil
+}
+
+func makeOne(root, parent, name string, mode fs.FileMode) error {
+	dir, err := fstree.Resolve(root, parent, fstree.Beneath)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := unix.Mkdirat(int(dir.Fd()), name, 0o700); errors.Is(err, fs.ErrExist) {
+		return nil
+	} else if err != nil {
+		return &fs.PathError{Op: "mkdir", Path: filepath.Join(parent, name), Err: err}
+	}
+	created, err := os.OpenFile(fstree.ProcPath(dir)+"/"+name, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(created.Chmod(mode), created.Close())
 }
 
 func propagation(p *corev1.MountPropagationMode) runtimeapi.MountPropagation {

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 
+	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
 // setGroup gives a volume to a pod's fsGroup: group ownership, group permissions
@@ -16,37 +18,31 @@ import (
 func setGroup(root string, gid int64, readOnly bool, policy *corev1.PodFSGroupChangePolicy) error {
 	if policy != nil && *policy == corev1.FSGroupChangeOnRootMismatch {
 		if fi, err := os.Stat(root); err == nil {
-			if st, ok := fi.Sys().(*syscall.Stat_t); ok && int64(st.Gid) == gid && fi.Mode()&fs.ModeSetgid != 0 && fi.Mode().Perm()&0o070 == 0o070 {
+			if st, ok := fi.Sys().(*syscall.Stat_t); ok && int64(st.Gid) == gid && fi.Mode()&fs.ModeSetgid != 0 && fi.Mode().Perm()&0o770 == 0o770 {
 				return nil
 			}
 		}
 	}
-	bits := os.FileMode(0o660)
+	bits := uint32(0o660)
 	if readOnly {
 		bits = 0o440
 	}
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
+	// Through handles: a running container may replace any entry with a link.
+	err := fstree.Walk(root, func(e *fstree.Entry) error {
+		if err := unix.Fchownat(int(e.Handle.Fd()), "", -1, int(gid), unix.AT_EMPTY_PATH); err != nil {
+			return fmt.Errorf("chown %s: %w", e.Handle.Name(), err)
 		}
-		if err := os.Lchown(path, -1, int(gid)); err != nil {
-			return err
-		}
-		fi, err := d.Info()
-		if err != nil {
-			return err
-		}
-		if fi.Mode()&fs.ModeSymlink != 0 {
+		mode := e.Stat.Mode&0o7777 | bits
+		switch e.Stat.Mode & unix.S_IFMT {
+		case unix.S_IFLNK:
 			return nil
+		case unix.S_IFDIR:
+			mode |= unix.S_ISGID | 0o110
 		}
-		mode := fi.Mode() | bits
-		if fi.IsDir() {
-			mode |= fs.ModeSetgid | 0o110
-		}
-		return os.Chmod(path, mode)
+		return unix.Chmod(fstree.ProcPath(e.Handle), mode)
 	})
 	if err != nil {
-		return fmt.Errorf("give volume to fsGroup %d: %w", gid, err)
+		return fmt.Errorf("apply fsGroup %d: %w", gid, err)
 	}
 	return nil
 }

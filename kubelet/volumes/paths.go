@@ -1,14 +1,13 @@
 package volumes
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // checkHostPath makes or checks a host path by its type.
@@ -31,7 +30,7 @@ func checkHostPath(path string, kind *corev1.HostPathType) error {
 	case corev1.HostPathDirectoryOrCreate:
 		if missing {
 			if err := os.MkdirAll(path, 0o755); err != nil {
-				return fmt.Errorf("make host path: %w", err)
+				return fmt.Errorf("create host path: %w", err)
 			}
 			return nil
 		}
@@ -40,9 +39,9 @@ func checkHostPath(path string, kind *corev1.HostPathType) error {
 		return is(fs.FileMode.IsDir, "directory")
 	case corev1.HostPathFileOrCreate:
 		if missing {
-			f, err := os.OpenFile(path, os.O_CREATE, 0o644)
+			f, err := os.OpenFile(path, os.O_CREATE|syscall.O_NONBLOCK, 0o644)
 			if err != nil {
-				return fmt.Errorf("make host path: %w", err)
+				return fmt.Errorf("create host path: %w", err)
 			}
 			return f.Close()
 		}
@@ -57,47 +56,4 @@ func checkHostPath(path string, kind *corev1.HostPathType) error {
 		return is(func(m fs.FileMode) bool { return m&fs.ModeDevice != 0 && m&fs.ModeCharDevice == 0 }, "block device")
 	}
 	return fmt.Errorf("%s is an invalid volume type", *kind)
-}
-
-// persistent resolves a claim to a path of this node.
-func (m *Manager) persistent(ctx context.Context, pod *corev1.Pod, claim string) (*state, error) {
-	if m.cfg.Client == nil {
-		return nil, fmt.Errorf("a kubelet without API server cannot use persistent volume claims")
-	}
-	pvc, err := m.cfg.Client.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, claim, metav1.GetOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("read claim %s: %w", claim, err)
-	}
-	if pvc.Status.Phase != corev1.ClaimBound || pvc.Spec.VolumeName == "" {
-		return nil, fmt.Errorf("PVC %s/%s has not been bound to a volume yet", pod.Namespace, claim)
-	}
-	pv, err := m.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, pvc.Spec.VolumeName, metav1.GetOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("read persistent volume %s: %w", pvc.Spec.VolumeName, err)
-	}
-	if r := pv.Spec.ClaimRef; r == nil || r.UID != pvc.UID {
-		return nil, fmt.Errorf("persistent volume %s is not bound to claim %s", pv.Name, claim)
-	}
-	var path string
-	switch {
-	case pv.Spec.HostPath != nil:
-		path = pv.Spec.HostPath.Path
-		if err := checkHostPath(path, pv.Spec.HostPath.Type); err != nil {
-			return nil, err
-		}
-		return &state{path: path}, nil
-	case pv.Spec.Local != nil:
-		path = pv.Spec.Local.Path
-	default:
-		return nil, fmt.Errorf("persistent volume %s is of a kind that this kubelet does not support: use hostPath or local", pv.Name)
-	}
-	if _, err := os.Stat(path); err != nil {
-		return nil, fmt.Errorf("local volume %s: %w", pv.Name, err)
-	}
-	if sc := pod.Spec.SecurityContext; sc != nil && sc.FSGroup != nil {
-		if err := setGroup(path, *sc.FSGroup, false, sc.FSGroupChangePolicy); err != nil {
-			return nil, err
-		}
-	}
-	return &state{path: path}, nil
 }

@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"os"
 	"sort"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +16,24 @@ import (
 
 	"github.com/skiff-k8s/skiff/kubelet/environ"
 )
+
+const (
+	// maxPayload bounds what the kubelet writes into the volumes of one pod. A pod can project
+	// one large key to any number of paths, and most of these files are kept in memory.
+	maxPayload = 64 << 20
+	// entryCost is charged for every file and directory, however small.
+	entryCost = 4 << 10
+)
+
+var errPayloadTooLarge = fmt.Errorf("the pod's configMap, secret, downwardAPI and projected volumes exceed %d MiB in total: project fewer items or use a persistent volume", maxPayload>>20)
+
+func sizeOf(files map[string]File) int64 {
+	var size int64
+	for name, f := range files {
+		size += int64(len(f.Data) + entryCost*(1+strings.Count(name, "/")))
+	}
+	return size
+}
 
 // payload computes the files of a volume that the kubelet writes.
 func (m *Manager) payload(ctx context.Context, pod *corev1.Pod, v *corev1.Volume) (plugin string, files map[string]File, refresh time.Time, err error) {
@@ -31,10 +51,10 @@ func (m *Manager) payload(ctx context.Context, pod *corev1.Pod, v *corev1.Volume
 		refresh, err = m.projected(ctx, pod, files, v.Name, v.Projected)
 		return "projected", files, refresh, err
 	}
-	return "", nil, refresh, fmt.Errorf("this kind of volume is not supported by this kubelet")
+	return "", nil, refresh, fmt.Errorf("volume type %s is not supported by this kubelet", sourceName(v.VolumeSource))
 }
 
-func (m *Manager) projected(ctx context.Context, pod *corev1.Pod, files map[string]File, name string, s *corev1.ProjectedVolumeSource) (time.Time, error) {
+func (m *Manager) projected(ctx context.Context, pod *corev1.Pod, all map[string]File, name string, s *corev1.ProjectedVolumeSource) (time.Time, error) {
 	var refresh time.Time
 	again := func(t time.Time) {
 		if !t.IsZero() && (refresh.IsZero() || t.Before(refresh)) {
@@ -42,7 +62,9 @@ func (m *Manager) projected(ctx context.Context, pod *corev1.Pod, files map[stri
 		}
 	}
 	perm := mode(s.DefaultMode)
+	var size int64
 	for i := range s.Sources {
+		files := map[string]File{}
 		src := &s.Sources[i]
 		var err error
 		var next time.Time
@@ -62,12 +84,14 @@ func (m *Manager) projected(ctx context.Context, pod *corev1.Pod, files map[stri
 			err = m.trustBundle(ctx, files, src.ClusterTrustBundle, perm)
 		case src.PodCertificate != nil:
 			next, err = m.podCertificate(ctx, pod, files, fmt.Sprintf("%s/%d", name, i), src.PodCertificate, perm)
-		default:
-			err = fmt.Errorf("source %d of the projected volume is not supported by this kubelet", i)
 		}
 		if err != nil {
 			return refresh, err
 		}
+		if size += sizeOf(files); size > maxPayload {
+			return refresh, errPayloadTooLarge
+		}
+		maps.Copy(all, files)
 		again(next)
 	}
 	return refresh, nil
@@ -140,6 +164,7 @@ func (m *Manager) downward(pod *corev1.Pod, files map[string]File, items []corev
 	if m.cfg.Downward != nil {
 		d = m.cfg.Downward()
 	}
+	size := 0
 	for _, it := range items {
 		f := File{Mode: perm}
 		if it.Mode != nil {
@@ -159,6 +184,9 @@ func (m *Manager) downward(pod *corev1.Pod, files map[string]File, items []corev
 		}
 		if err != nil {
 			return fmt.Errorf("item %s: %w", it.Path, err)
+		}
+		if size += len(s); size > maxPayload {
+			return errPayloadTooLarge
 		}
 		f.Data = []byte(s)
 		files[it.Path] = f

@@ -41,7 +41,7 @@ func (t *tokens) forget(uid types.UID) {
 
 func (t *tokens) get(ctx context.Context, pod *corev1.Pod, p *corev1.ServiceAccountTokenProjection) (string, time.Time, error) {
 	if t.client == nil {
-		return "", time.Time{}, fmt.Errorf("a kubelet without API server cannot get service account tokens")
+		return "", time.Time{}, fmt.Errorf("a standalone kubelet cannot get service account tokens")
 	}
 	seconds := int64(3600)
 	if p.ExpirationSeconds != nil {
@@ -74,7 +74,7 @@ func (t *tokens) get(ctx context.Context, pod *corev1.Pod, p *corev1.ServiceAcco
 	if s := resp.Spec.ExpirationSeconds; s != nil && *s > 0 {
 		life = time.Duration(*s) * time.Second
 	}
-	next := token{value: resp.Status.Token, refresh: now.Add(min(life*8/10, 24*time.Hour)), expires: now.Add(life)}
+	next := token{value: resp.Status.Token, refresh: now.Add(min(life/10*8, 24*time.Hour)), expires: now.Add(life)}
 	t.mu.Lock()
 	if t.cache[pod.UID] == nil {
 		t.cache[pod.UID] = map[string]token{}

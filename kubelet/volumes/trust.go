@@ -16,7 +16,7 @@ import (
 // signer that the selector picks (KEP-3257).
 func (m *Manager) trustBundle(ctx context.Context, files map[string]File, p *corev1.ClusterTrustBundleProjection, perm os.FileMode) error {
 	if m.cfg.Client == nil {
-		return fmt.Errorf("a kubelet without API server cannot read ClusterTrustBundles")
+		return fmt.Errorf("a standalone kubelet cannot read ClusterTrustBundles")
 	}
 	api := m.cfg.Client.CertificatesV1().ClusterTrustBundles()
 	var pems []string
@@ -32,6 +32,9 @@ func (m *Manager) trustBundle(ctx context.Context, files map[string]File, p *cor
 		pems = append(pems, b.Spec.TrustBundle)
 	case p.SignerName != nil:
 		if p.LabelSelector == nil {
+			if !isTrue(p.Optional) {
+				return fmt.Errorf("no ClusterTrustBundle of signer %s matches: labelSelector is not set", *p.SignerName)
+			}
 			break // no selector selects nothing
 		}
 		sel, err := metav1.LabelSelectorAsSelector(p.LabelSelector)

@@ -7,21 +7,27 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sort"
-	"strings"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/kubernetes"
+	resourcehelper "k8s.io/component-helpers/resource"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	"k8s.io/utils/clock"
 
 	"github.com/skiff-k8s/skiff/host/mount"
@@ -47,6 +53,8 @@ type Config struct {
 	Downward func() environ.Downward
 	Clock    clock.PassiveClock
 	Logger   *slog.Logger
+	// Runtime is asked whether it applies mount options; nil: volumes that need them fail.
+	Runtime runtimeapi.RuntimeServiceClient
 }
 
 // Manager is safe for concurrent use; calls for one pod must not overlap.
@@ -57,6 +65,8 @@ type Manager struct {
 
 	mu   sync.Mutex
 	pods map[types.UID]map[string]*state
+	// users are the pods that use each persistent volume.
+	users map[string]sets.Set[types.UID]
 }
 
 // state is what is known of a volume that is set up.
@@ -64,8 +74,12 @@ type state struct {
 	path string
 	// readOnly volumes are written by the kubelet only.
 	readOnly bool
-	digest   uint64 // of the payload last written
-	image    bool
+	// immutable volumes are not written by the kubelet either.
+	immutable bool
+	digest    uint64 // of the payload last written
+	image     bool
+	size      int64    // of the payload
+	options   []string // for the runtime's bind mount
 }
 
 // New makes a manager.
@@ -73,8 +87,13 @@ func New(cfg Config) *Manager {
 	if cfg.Clock == nil {
 		cfg.Clock = clock.RealClock{}
 	}
-	return &Manager{cfg: cfg, tokens: newTokens(cfg.Client, cfg.Clock), certificates: newCertificates(cfg.Client, cfg.Clock), pods: map[types.UID]map[string]*state{}}
+	return &Manager{cfg: cfg, tokens: newTokens(cfg.Client, cfg.Clock), certificates: newCertificates(cfg.Client, cfg.Clock), pods: map[types.UID]map[string]*state{}, users: map[string]sets.Set[types.UID]{}}
 }
+
+// podsDirMode keeps the host's users out. The volumes inside must be open to every container user.
+const podsDirMode = 0o750
+
+func (m *Manager) podsDir() string { return filepath.Join(m.cfg.RootDir, "pods") }
 
 // Error says which volume failed.
 type Error struct {
@@ -101,6 +120,9 @@ func (m *Manager) volumeDir(uid types.UID, plugin, name string) string {
 // should be called again at the latest (zero: never by itself). Errors are of type
 // *Error, joined.
 func (m *Manager) Setup(ctx context.Context, pod *corev1.Pod) (refresh time.Time, err error) {
+	if err := errors.Join(os.MkdirAll(m.podsDir(), podsDirMode), os.Chmod(m.podsDir(), podsDirMode)); err != nil {
+		return time.Time{}, fmt.Errorf("restrict access to pod directories: %w", err)
+	}
 	m.mu.Lock()
 	known := m.pods[pod.UID]
 	if known == nil {
@@ -116,13 +138,26 @@ func (m *Manager) Setup(ctx context.Context, pod *corev1.Pod) (refresh time.Time
 		}
 	}
 	var errs []error
+	room := int64(maxPayload)
+	for _, st := range known {
+		room -= st.size
+	}
 	for i := range pod.Spec.Volumes {
 		v := &pod.Spec.Volumes[i]
-		st, next, err := m.setup(ctx, pod, v, known[v.Name], mounted)
+		old := known[v.Name]
+		var held int64
+		if old != nil {
+			held = old.size
+		}
+		st, next, err := m.setup(ctx, pod, v, old, mounted, room+held)
 		if err != nil {
 			errs = append(errs, &Error{v.Name, err})
+			if old == nil && errors.Is(err, errPayloadTooLarge) {
+				break
+			}
 			continue
 		}
+		room += held - st.size
 		m.mu.Lock()
 		known[v.Name] = st
 		m.mu.Unlock()
@@ -145,7 +180,7 @@ func (m *Manager) mountsOf(uid types.UID) (map[string]bool, error) {
 	return out, nil
 }
 
-func (m *Manager) setup(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, old *state, mounted map[string]bool) (*state, time.Time, error) {
+func (m *Manager) setup(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, old *state, mounted map[string]bool, room int64) (*state, time.Time, error) {
 	var never time.Time
 	switch {
 	case v.EmptyDir != nil:
@@ -161,22 +196,19 @@ func (m *Manager) setup(ctx context.Context, pod *corev1.Pod, v *corev1.Volume, 
 		return &state{path: v.HostPath.Path}, never, nil
 	case v.Image != nil:
 		return &state{image: true, readOnly: true}, never, nil
-	case v.PersistentVolumeClaim != nil:
+	case v.PersistentVolumeClaim != nil, v.Ephemeral != nil:
 		if old != nil {
 			return old, never, nil
 		}
-		st, err := m.persistent(ctx, pod, v.PersistentVolumeClaim.ClaimName)
-		return st, never, err
-	case v.Ephemeral != nil:
-		if old != nil {
-			return old, never, nil
-		}
-		st, err := m.persistent(ctx, pod, pod.Name+"-"+v.Name)
+		st, err := m.persistent(ctx, pod, v)
 		return st, never, err
 	}
 	plugin, payload, next, err := m.payload(ctx, pod, v)
 	if err != nil {
 		return nil, never, err
+	}
+	if sizeOf(payload) > room {
+		return nil, never, errPayloadTooLarge
 	}
 	st, err := m.write(pod, v.Name, plugin, payload, old, mounted)
 	return st, next, err
@@ -190,7 +222,7 @@ func (m *Manager) emptyDir(pod *corev1.Pod, v *corev1.Volume, old *state, mounte
 	_, statErr := os.Stat(dir)
 	fresh := errors.Is(statErr, fs.ErrNotExist)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return nil, fmt.Errorf("make volume directory: %w", err)
+		return nil, fmt.Errorf("create volume directory: %w", err)
 	}
 	switch v.EmptyDir.Medium {
 	case corev1.StorageMediumDefault:
@@ -206,8 +238,8 @@ func (m *Manager) emptyDir(pod *corev1.Pod, v *corev1.Volume, old *state, mounte
 	}
 	if fresh {
 		// Containers of any user write here; the umask must not decide.
-		if err := os.Chmod(dir, 0o777); err != nil {
-			return nil, fmt.Errorf("open volume to all users: %w", err)
+		if err := os.Chmod(dir, rootMode(v.EmptyDir.Medium == corev1.StorageMediumMemory)); err != nil {
+			return nil, fmt.Errorf("set volume permissions: %w", err)
 		}
 		if sc := pod.Spec.SecurityContext; sc != nil && sc.FSGroup != nil {
 			if err := setGroup(dir, *sc.FSGroup, false, sc.FSGroupChangePolicy); err != nil {
@@ -216,6 +248,14 @@ func (m *Manager) emptyDir(pod *corev1.Pod, v *corev1.Volume, old *state, mounte
 		}
 	}
 	return &state{path: dir}, nil
+}
+
+// rootMode is the mode of a new volume. Upstream leaves a tmpfs with the kernel's sticky bit.
+func rootMode(tmpfs bool) fs.FileMode {
+	if tmpfs {
+		return fs.ModeSticky | 0o777
+	}
+	return 0o777
 }
 
 // memorySize is the least of the volume's limit, the pod's memory limit and what
@@ -227,18 +267,18 @@ func (m *Manager) memorySize(pod *corev1.Pod, v *corev1.EmptyDirVolumeSource) in
 			size = q.Value()
 		}
 	}
-	limit, all := int64(0), len(pod.Spec.Containers) > 0
-	for i := range pod.Spec.Containers {
-		q, ok := pod.Spec.Containers[i].Resources.Limits[corev1.ResourceMemory]
-		all = all && ok
-		limit += q.Value()
+	lower := func(q *resource.Quantity) {
+		if q != nil && q.Sign() > 0 && q.CmpInt64(cmp.Or(size, math.MaxInt64)) < 0 {
+			size = q.Value()
+		}
 	}
-	if all && limit > 0 && (size == 0 || limit < size) {
-		size = limit
+	unlimited := func(c corev1.Container) bool { return c.Resources.Limits.Memory().IsZero() }
+	podLevel := pod.Spec.Resources != nil && !pod.Spec.Resources.Limits.Memory().IsZero()
+	if podLevel || !slices.ContainsFunc(pod.Spec.Containers, unlimited) && !slices.ContainsFunc(pod.Spec.InitContainers, unlimited) {
+		limits := resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})
+		lower(limits.Memory())
 	}
-	if v.SizeLimit != nil && v.SizeLimit.Value() > 0 && (size == 0 || v.SizeLimit.Value() < size) {
-		size = v.SizeLimit.Value()
-	}
+	lower(v.SizeLimit)
 	return size
 }
 
@@ -250,17 +290,21 @@ func (m *Manager) write(pod *corev1.Pod, name, plugin string, payload map[string
 		return old, nil
 	}
 	dir := m.volumeDir(pod.UID, plugin, name)
+	dirMode := rootMode(plugin != "configmap")
+	if sc := pod.Spec.SecurityContext; sc != nil && sc.FSGroup != nil {
+		dirMode |= fs.ModeSetgid
+	}
 	if old == nil {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return nil, fmt.Errorf("make volume directory: %w", err)
+			return nil, fmt.Errorf("create volume directory: %w", err)
 		}
 		if plugin != "configmap" && !mounted[dir] {
 			if err := m.cfg.Mounts.Tmpfs(dir, 0); err != nil {
 				return nil, err
 			}
 		}
-		if err := os.Chmod(dir, 0o777); err != nil {
-			return nil, fmt.Errorf("open volume to all users: %w", err)
+		if err := os.Chmod(dir, dirMode); err != nil {
+			return nil, fmt.Errorf("set volume permissions: %w", err)
 		}
 	}
 	var own func(string) error
@@ -269,16 +313,13 @@ func (m *Manager) write(pod *corev1.Pod, name, plugin string, payload map[string
 			if err := os.Lchown(dir, -1, int(*sc.FSGroup)); err != nil {
 				return err
 			}
-			if err := os.Chmod(dir, fs.ModeSetgid|0o777); err != nil {
-				return err
-			}
 			return setGroup(data, *sc.FSGroup, true, nil)
 		}
 	}
 	if _, err := writeAtomically(dir, payload, own); err != nil {
 		return nil, err
 	}
-	return &state{path: dir, readOnly: true, digest: digest}, nil
+	return &state{path: dir, readOnly: true, digest: digest, size: sizeOf(payload)}, nil
 }
 
 // Path is where a volume of a pod that is set up is on the host.
@@ -297,24 +338,13 @@ func (m *Manager) Teardown(uid types.UID) error {
 	m.mu.Lock()
 	delete(m.pods, uid)
 	m.mu.Unlock()
+	m.releaseClaims(uid)
 	m.tokens.forget(uid)
 	m.certificates.forget(uid)
 	dir := m.PodDir(uid)
-	points, err := m.cfg.Mounts.Under(dir)
-	if err != nil {
-		return err
-	}
-	for _, p := range points {
-		if err := m.cfg.Mounts.Unmount(p); err != nil {
-			return err
-		}
-	}
 	// Never delete through a mount: what is behind it is not ours.
-	if points, err = m.cfg.Mounts.Under(dir); err != nil {
-		return err
-	}
-	if len(points) > 0 {
-		return fmt.Errorf("volumes of pod %s are still mounted: %s", uid, strings.Join(points, ", "))
+	if err := mount.UnmountAll(m.cfg.Mounts, dir); err != nil {
+		return fmt.Errorf("unmount volumes of pod %s: %w", uid, err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("remove directory of pod %s: %w", uid, err)

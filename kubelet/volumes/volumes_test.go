@@ -181,7 +181,7 @@ func TestSetupErrors(t *testing.T) {
 		{cm("cm", false, "zz"), `MountVolume.SetUp failed for volume "v" : references non-existent config key: zz`},
 		{cm("cm", true, "zz"), ""},
 		{corev1.Volume{Name: "v", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/etc/passwd", Type: ptr.To(corev1.HostPathDirectory)}}}, `MountVolume.SetUp failed for volume "v" : hostPath type check failed: /etc/passwd is not a directory`},
-		{corev1.Volume{Name: "v", VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{}}}, `MountVolume.SetUp failed for volume "v" : this kind of volume is not supported by this kubelet`},
+		{corev1.Volume{Name: "v", VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{}}}, `MountVolume.SetUp failed for volume "v" : volume type nfs is not supported by this kubelet`},
 	} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", UID: "u"}, Spec: corev1.PodSpec{Volumes: []corev1.Volume{tc.v}}}
 		_, err := m.Setup(context.Background(), pod)
@@ -289,10 +289,12 @@ func TestPersistentVolumes(t *testing.T) {
 		return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: src, ClaimRef: &corev1.ObjectReference{UID: "claim-" + types.UID(claim)}}}
 	}
 	hostPath := corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: filepath.Join(dir, "made"), Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}
+	generic := claim("p-gen", "pv-gen", corev1.ClaimBound)
+	generic.OwnerReferences = []metav1.OwnerReference{{UID: "uid-generic", Controller: ptr.To(true)}}
 	client := fake.NewClientset(
 		claim("host", "pv-host", corev1.ClaimBound), volume("pv-host", "host", hostPath),
 		claim("local", "pv-local", corev1.ClaimBound), volume("pv-local", "local", corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{Path: dir}}),
-		claim("p-gen", "pv-gen", corev1.ClaimBound), volume("pv-gen", "p-gen", hostPath),
+		generic, volume("pv-gen", "p-gen", hostPath),
 		claim("pending", "", corev1.ClaimPending),
 		claim("stolen", "pv-stolen", corev1.ClaimBound), volume("pv-stolen", "other", hostPath),
 		claim("csi", "pv-csi", corev1.ClaimBound), volume("pv-csi", "csi", corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{}}),
