@@ -107,7 +107,7 @@ func (r *Runtime) checkUserNamespace(u *runtimeapi.UserNamespace) error {
 			root = root || m.GetContainerId() == 0 && m.GetLength() > 0
 			for _, o := range ids[:i] {
 				if overlap(m.GetContainerId(), o.GetContainerId(), m.GetLength(), o.GetLength()) || overlap(m.GetHostId(), o.GetHostId(), m.GetLength(), o.GetLength()) {
-					return status.Errorf(codes.InvalidArgument, "usernsOptions.%s: mappings overlap", field)
+					return status.Errorf(codes.InvalidArgument, "usernsOptions.%s: two mappings overlap", field)
 				}
 			}
 		}
