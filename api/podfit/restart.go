@@ -6,58 +6,45 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// ShouldRestart tells whether a container that ended with the exit code is to be
-// started again: by the first of its own rules that matches, else its own policy,
-// else the pod's (KEP-5307).
+// ShouldRestart reports whether a container that exited with exitCode runs again.
+//
+// A container inherits the pod's restartPolicy unless it sets its own. Only then may it have
+// restartPolicyRules, which add exit codes to those that the policy restarts: every rule action
+// is a restart.
 func ShouldRestart(c *v1.Container, pod *v1.PodSpec, exitCode int32) bool {
-	if c.RestartPolicy != nil {
-		if RestartRule(c, exitCode) != nil {
-			return true // both actions that rules have restart it
-		}
-		switch *c.RestartPolicy {
-		case v1.ContainerRestartPolicyAlways:
-			return true
-		case v1.ContainerRestartPolicyOnFailure:
-			return exitCode != 0
-		case v1.ContainerRestartPolicyNever:
-			return false
-		}
+	policy, byRule := pod.RestartPolicy, false
+	if own := c.RestartPolicy; own != nil {
+		policy, byRule = v1.RestartPolicy(*own), RestartRule(c, exitCode) != nil
 	}
-	switch pod.RestartPolicy {
-	case v1.RestartPolicyOnFailure:
-		return exitCode != 0
-	case v1.RestartPolicyNever:
-		return false
-	}
-	return true
+	final := policy == v1.RestartPolicyNever || policy == v1.RestartPolicyOnFailure && exitCode == 0
+	return byRule || !final
 }
 
-// RestartRule is the container's first rule that matches the exit code, or nil.
+// RestartRule returns the first of the container's rules that covers exitCode, or nil.
 func RestartRule(c *v1.Container, exitCode int32) *v1.ContainerRestartRule {
-	for i := range c.RestartPolicyRules {
-		r := &c.RestartPolicyRules[i]
-		if r.ExitCodes == nil {
-			continue
-		}
-		listed := slices.Contains(r.ExitCodes.Values, exitCode)
-		if listed && r.ExitCodes.Operator == v1.ContainerRestartRuleOnExitCodesOpIn ||
-			!listed && r.ExitCodes.Operator == v1.ContainerRestartRuleOnExitCodesOpNotIn {
-			return r
-		}
+	i := slices.IndexFunc(c.RestartPolicyRules, func(r v1.ContainerRestartRule) bool {
+		return r.ExitCodes != nil && r.ExitCodes.Operator == membership(exitCode, r.ExitCodes.Values)
+	})
+	if i < 0 {
+		return nil
 	}
-	return nil
+	return &c.RestartPolicyRules[i]
 }
 
-// MayRestartAll tells whether some container's end can restart all of the pod's.
-func MayRestartAll(pod *v1.PodSpec) bool {
-	for _, cs := range [][]v1.Container{pod.InitContainers, pod.Containers} {
-		for i := range cs {
-			for _, r := range cs[i].RestartPolicyRules {
-				if r.Action == v1.ContainerRestartRuleActionRestartAllContainers {
-					return true
-				}
-			}
-		}
+// membership returns the operator that holds between code and set.
+func membership(code int32, set []int32) v1.ContainerRestartRuleOnExitCodesOperator {
+	if slices.Contains(set, code) {
+		return v1.ContainerRestartRuleOnExitCodesOpIn
 	}
-	return false
+	return v1.ContainerRestartRuleOnExitCodesOpNotIn
+}
+
+// MayRestartAll reports whether any container of the pod has a RestartAllContainers rule.
+func MayRestartAll(pod *v1.PodSpec) bool {
+	hasRule := func(c v1.Container) bool {
+		return slices.ContainsFunc(c.RestartPolicyRules, func(r v1.ContainerRestartRule) bool {
+			return r.Action == v1.ContainerRestartRuleActionRestartAllContainers
+		})
+	}
+	return slices.ContainsFunc(pod.Containers, hasRule) || slices.ContainsFunc(pod.InitContainers, hasRule)
 }

@@ -303,25 +303,7 @@ func shouldRestart(pod *corev1.Pod, c *corev1.Container, st *cri.Container) bool
 // restartsAfter applies the container's own policy and rules (KEP-5307), else the
 // pod's, to an exit code.
 func restartsAfter(pod *corev1.Pod, c *corev1.Container, code int32) bool {
-	if c.RestartPolicy != nil {
-		if matchingRule(c, code) != nil {
-			return true
-		}
-		switch *c.RestartPolicy {
-		case corev1.ContainerRestartPolicyAlways:
-			return true
-		case corev1.ContainerRestartPolicyOnFailure:
-			return code != 0
-		}
-		return false
-	}
-	switch pod.Spec.RestartPolicy {
-	case corev1.RestartPolicyNever:
-		return false
-	case corev1.RestartPolicyOnFailure:
-		return code != 0
-	}
-	return true
+	return podfit.ShouldRestart(c, &pod.Spec, code)
 }
 
 func anyRegularContainer(pod *corev1.Pod, rt *cri.Pod) bool {

@@ -3,6 +3,7 @@ package pods
 import (
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/skiff-k8s/skiff/api/podfit"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 )
 
@@ -18,41 +19,12 @@ const (
 
 // setsOffRestart tells whether the exit code of a container has all restarted.
 func setsOffRestart(c *corev1.Container, code int32) bool {
-	r := matchingRule(c, code)
+	r := podfit.RestartRule(c, code)
 	return r != nil && r.Action == corev1.ContainerRestartRuleActionRestartAllContainers
 }
 
-// matchingRule is the first of a container's restart rules that covers an exit code.
-func matchingRule(c *corev1.Container, code int32) *corev1.ContainerRestartRule {
-	for i := range c.RestartPolicyRules {
-		r := &c.RestartPolicyRules[i]
-		if r.ExitCodes == nil {
-			continue
-		}
-		in := false
-		for _, v := range r.ExitCodes.Values {
-			in = in || v == code
-		}
-		if in == (r.ExitCodes.Operator == corev1.ContainerRestartRuleOnExitCodesOpIn) {
-			return r
-		}
-	}
-	return nil
-}
-
 // mayRestartAll tells whether a pod has such a rule at all.
-func mayRestartAll(pod *corev1.Pod) bool {
-	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
-		for i := range list {
-			for j := range list[i].RestartPolicyRules {
-				if list[i].RestartPolicyRules[j].Action == corev1.ContainerRestartRuleActionRestartAllContainers {
-					return true
-				}
-			}
-		}
-	}
-	return false
-}
+func mayRestartAll(pod *corev1.Pod) bool { return podfit.MayRestartAll(&pod.Spec) }
 
 // toReset are the containers to end and remove, in order; none: nothing set off a
 // restart.
