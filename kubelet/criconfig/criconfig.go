@@ -9,10 +9,13 @@ package criconfig
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/component-helpers/node/util/sysctl"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/skiff-k8s/skiff/api/podfit"
@@ -37,6 +40,10 @@ type Node struct {
 	CPUQuota bool
 	// RecursiveReadOnly: the runtime can make mounts recursively read-only.
 	RecursiveReadOnly bool
+	// SeccompDefault gives RuntimeDefault to containers that name no seccomp profile.
+	SeccompDefault bool
+	// CgroupV2 is whether the node uses the unified cgroup hierarchy.
+	CgroupV2 bool
 }
 
 // Sandbox is the configuration of a pod's sandbox. users are the ids of its own
@@ -81,9 +88,11 @@ func Sandbox(n *Node, pod *corev1.Pod, attempt uint32, users *runtimeapi.UserNam
 	}
 	if p := pod.Spec.SecurityContext; p != nil {
 		for _, s := range p.Sysctls {
-			linux.Sysctls[s.Name] = s.Value
+			linux.Sysctls[sysctl.NormalizeName(s.Name)] = s.Value
 		}
-		sc.RunAsUser, sc.RunAsGroup = int64Value(p.RunAsUser), int64Value(p.RunAsGroup)
+		if p.RunAsUser != nil { // CRI rejects a group without a user
+			sc.RunAsUser, sc.RunAsGroup = int64Value(p.RunAsUser), int64Value(p.RunAsGroup)
+		}
 		sc.SupplementalGroups = podGroups(p)
 		sc.SupplementalGroupsPolicy = groupsPolicy(p)
 		sc.SelinuxOptions = selinux(p.SELinuxOptions)
@@ -109,6 +118,7 @@ type Attempt struct {
 
 // Container is the configuration of one start of a container.
 func Container(n *Node, pod *corev1.Pod, c *corev1.Container, a Attempt) (*runtimeapi.ContainerConfig, error) {
+	a.UID, a.Username = imageUser(a.UID, a.Username)
 	if err := verifyNonRoot(pod, c, a.UID, a.Username); err != nil {
 		return nil, err
 	}
@@ -116,12 +126,15 @@ func Container(n *Node, pod *corev1.Pod, c *corev1.Container, a Attempt) (*runti
 	if err != nil {
 		return nil, err
 	}
-	lookup := environ.Lookup(a.Env)
+	words, err := environ.ExpandCommand(slices.Concat(c.Command, c.Args), environ.Lookup(a.Env))
+	if err != nil {
+		return nil, err
+	}
 	cfg := &runtimeapi.ContainerConfig{
 		Metadata:    &runtimeapi.ContainerMetadata{Name: c.Name, Attempt: uint32(a.RestartCount)},
 		Image:       &runtimeapi.ImageSpec{Image: a.ImageRef, UserSpecifiedImage: c.Image},
-		Command:     expandAll(c.Command, lookup),
-		Args:        expandAll(c.Args, lookup),
+		Command:     append([]string(nil), words[:len(c.Command)]...),
+		Args:        append([]string(nil), words[len(c.Command):]...),
 		WorkingDir:  c.WorkingDir,
 		Labels:      cri.ContainerLabels(pod, c),
 		Annotations: cri.ContainerAnnotations(pod, c, a.RestartCount),
@@ -144,9 +157,11 @@ func Container(n *Node, pod *corev1.Pod, c *corev1.Container, a Attempt) (*runti
 		}
 	}
 	if l := c.Lifecycle; l != nil && l.StopSignal != nil {
-		if v, ok := runtimeapi.Signal_value["SIGNAL_"+string(*l.StopSignal)]; ok {
-			cfg.StopSignal = runtimeapi.Signal(v)
+		v, ok := runtimeapi.Signal_value["SIGNAL_"+strings.NewReplacer("+", "PLUS", "-", "MINUS").Replace(string(*l.StopSignal))]
+		if !ok {
+			return nil, fmt.Errorf("lifecycle.stopSignal %q is not a valid signal", *l.StopSignal)
 		}
+		cfg.StopSignal = runtimeapi.Signal(v)
 	}
 	return cfg, nil
 }
@@ -176,20 +191,14 @@ func qosDir(q corev1.PodQOSClass) string {
 	return ""
 }
 
-func expandAll(list []string, lookup func(string) (string, bool)) []string {
-	var out []string
-	for _, s := range list {
-		out = append(out, environ.Expand(s, lookup))
-	}
-	return out
-}
-
 func portMappings(pod *corev1.Pod) []*runtimeapi.PortMapping {
 	if pod.Spec.HostNetwork {
 		return nil
 	}
 	var out []*runtimeapi.PortMapping
-	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
+	// Host ports of other init containers are not reserved at scheduling or admission.
+	sidecars := slices.DeleteFunc(slices.Clone(pod.Spec.InitContainers), func(c corev1.Container) bool { return !podfit.Restartable(&c) })
+	for _, list := range [][]corev1.Container{sidecars, pod.Spec.Containers} {
 		for i := range list {
 			for _, p := range list[i].Ports {
 				if p.HostPort == 0 {

@@ -42,9 +42,7 @@ func ParseResolvConf(r io.Reader) (DNS, error) {
 				}
 			}
 		case "options":
-			for _, o := range f[1:] {
-				d.Options = setOption(d.Options, o)
-			}
+			d.Options = mergeOptions(append(d.Options, f[1:]...))
 		}
 	}
 	if err := sc.Err(); err != nil {
@@ -88,8 +86,9 @@ func PodDNS(n *Node, pod *corev1.Pod) (DNS, []string) {
 			if o.Value != nil && *o.Value != "" {
 				s += ":" + *o.Value
 			}
-			d.Options = setOption(d.Options, s)
+			d.Options = append(d.Options, s)
 		}
+		d.Options = mergeOptions(d.Options)
 	}
 	if len(d.Servers) > maxServers {
 		d.Servers = d.Servers[:maxServers]
@@ -119,16 +118,20 @@ func fitSearches(in []string) []string {
 	return out
 }
 
-// setOption adds an option or replaces the one of the same name.
-func setOption(list []string, o string) []string {
-	name, _, _ := strings.Cut(o, ":")
-	for i := range list {
-		if n, _, _ := strings.Cut(list[i], ":"); n == name {
-			list[i] = o
-			return list
+// mergeOptions keeps the last value of each option, at the position of the first.
+func mergeOptions(options []string) []string {
+	var out []string
+	position := map[string]int{}
+	for _, o := range options {
+		name, _, _ := strings.Cut(o, ":")
+		if i, seen := position[name]; seen {
+			out[i] = o
+			continue
 		}
+		position[name] = len(out)
+		out = append(out, o)
 	}
-	return append(list, o)
+	return out
 }
 
 func unique(in []string) []string {

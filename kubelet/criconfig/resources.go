@@ -16,20 +16,24 @@ const (
 	minShares, maxShares = 2, 262144
 	quotaPeriod          = 100000 // µs
 	minQuota             = 1000
+	// maxMilliCPU keeps conversions from overflowing and quotas within what the kernel accepts.
+	maxMilliCPU = 1 << 37
 
 	guaranteedOOMScore = -997
 	bestEffortOOMScore = 1000
 )
 
 // Shares converts thousandths of a CPU to cpu.shares.
-func Shares(milli int64) int64 { return min(max(milli*1024/1000, minShares), maxShares) }
+func Shares(milli int64) int64 {
+	return min(max(min(milli, maxMilliCPU)*1024/1000, minShares), maxShares)
+}
 
 // Quota converts thousandths of a CPU to µs per 100 ms; 0: no limit.
 func Quota(milli int64) int64 {
 	if milli == 0 {
 		return 0
 	}
-	return max(milli*quotaPeriod/1000, minQuota)
+	return max(min(milli, maxMilliCPU)*quotaPeriod/1000, minQuota)
 }
 
 func quantity(l corev1.ResourceList, name corev1.ResourceName) *resource.Quantity {
@@ -71,6 +75,10 @@ func ContainerResources(n *Node, pod *corev1.Pod, c *corev1.Container) *runtimea
 	}
 	r := linuxResources(n, quantity(c.Resources.Requests, corev1.ResourceCPU), limits)
 	r.OomScoreAdj = OOMScore(pod, c, n.MemoryCapacity)
+	if n.CgroupV2 {
+		// An OOM kill stops the whole container, not one of its processes.
+		r.Unified = map[string]string{"memory.oom.group": "1"}
+	}
 	asked := map[string]uint64{}
 	for name, q := range limits {
 		if podfit.IsHugePages(name) {

@@ -75,6 +75,9 @@ func containerSecurity(n *Node, pod *corev1.Pod, c *corev1.Container, a Attempt)
 		sc.NamespaceOptions.TargetId = a.TargetID
 	}
 	sc.Seccomp = &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_Unconfined}
+	if e.SeccompProfile == nil && n.SeccompDefault {
+		sc.Seccomp.ProfileType = runtimeapi.SecurityProfile_RuntimeDefault
+	}
 	if p := e.SeccompProfile; p != nil {
 		switch p.Type {
 		case corev1.SeccompProfileTypeRuntimeDefault:
@@ -85,11 +88,26 @@ func containerSecurity(n *Node, pod *corev1.Pod, c *corev1.Container, a Attempt)
 			}
 			sc.Seccomp.ProfileType = runtimeapi.SecurityProfile_Localhost
 			sc.Seccomp.LocalhostRef = filepath.Join(n.SeccompDir, *p.LocalhostProfile)
+		case corev1.SeccompProfileTypeUnconfined:
+		default:
+			return nil, fmt.Errorf("unknown seccompProfile type %q (supported: RuntimeDefault, Localhost, Unconfined)", p.Type)
 		}
 	}
 	var err error
 	sc.Apparmor, sc.ApparmorProfile, err = appArmor(pod, c) //nolint:staticcheck // runtimes of before structured profiles read the latter
 	return sc, err
+}
+
+// imageUser reduces an image's user to either an ID or a name, so that the runtime is given the
+// identity that verifyNonRoot checked. An image without a user runs as root.
+func imageUser(uid *int64, username string) (*int64, string) {
+	switch {
+	case uid != nil:
+		return uid, ""
+	case username != "":
+		return nil, username
+	}
+	return new(int64), ""
 }
 
 // verifyNonRoot refuses containers that must not run as root and would, or might.
@@ -102,6 +120,8 @@ func verifyNonRoot(pod *corev1.Pod, c *corev1.Container, uid *int64, username st
 	switch {
 	case e.RunAsUser != nil && *e.RunAsUser == 0:
 		return fmt.Errorf("container's runAsUser breaks non-root policy %s", where)
+	case e.RunAsUser != nil && (*e.RunAsUser < 0 || *e.RunAsUser > math.MaxInt32):
+		return fmt.Errorf("container's runAsUser %d is not between 1 and %d %s", *e.RunAsUser, math.MaxInt32, where)
 	case e.RunAsUser != nil:
 		return nil
 	case uid == nil && username != "":
@@ -132,11 +152,9 @@ func namespaces(pod *corev1.Pod, users *runtimeapi.UserNamespace) *runtimeapi.Na
 }
 
 func anyPrivileged(pod *corev1.Pod) bool {
-	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
-		for i := range list {
-			if sc := list[i].SecurityContext; sc != nil && isTrue(sc.Privileged) {
-				return true
-			}
+	for c := range containersOf(pod) {
+		if sc := c.SecurityContext; sc != nil && isTrue(sc.Privileged) {
+			return true
 		}
 	}
 	return false

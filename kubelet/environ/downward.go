@@ -2,6 +2,7 @@ package environ
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -16,6 +17,23 @@ type Downward struct {
 	HostIPs, PodIPs []string
 	// Allocatable of the node stands in for limits that a container lacks.
 	Allocatable corev1.ResourceList
+}
+
+// ForPod returns a copy in which the pod's own limits, where it has any, stand in for limits that
+// a container does not set.
+func (d Downward) ForPod(pod *corev1.Pod) Downward {
+	if pod.Spec.Resources == nil {
+		return d
+	}
+	defaults := corev1.ResourceList{}
+	maps.Copy(defaults, d.Allocatable)
+	for name, limit := range pod.Spec.Resources.Limits {
+		if !limit.IsZero() {
+			defaults[name] = limit
+		}
+	}
+	d.Allocatable = defaults
+	return d
 }
 
 // Field is the value of a fieldRef.

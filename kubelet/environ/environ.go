@@ -6,9 +6,10 @@
 package environ
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"sort"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -38,11 +39,16 @@ func Make(pod *corev1.Pod, c *corev1.Container, src Sources) ([]Var, error) {
 	services := serviceVars(src.Services)
 	own := map[string]string{}
 	var order, fromOrder []string
-	set := func(list *[]string, name, value string) {
+	room := MaxSize
+	set := func(list *[]string, name, value string) error {
+		if room -= len(name) + len(value) + entryOverhead; room < 0 {
+			return environmentTooLarge(name)
+		}
 		if _, seen := own[name]; !seen {
 			*list = append(*list, name)
 		}
 		own[name] = value
+		return nil
 	}
 
 	cms, secrets := map[string]*corev1.ConfigMap{}, map[string]*corev1.Secret{}
@@ -98,7 +104,9 @@ func Make(pod *corev1.Pod, c *corev1.Container, src Sources) ([]Var, error) {
 			}
 		}
 		for _, k := range sortedKeys(data) {
-			set(&fromOrder, from.Prefix+k, data[k])
+			if err := set(&fromOrder, from.Prefix+k, data[k]); err != nil {
+				return nil, err
+			}
 		}
 	}
 
@@ -114,7 +122,9 @@ func Make(pod *corev1.Pod, c *corev1.Container, src Sources) ([]Var, error) {
 		var err error
 		switch {
 		case value != "":
-			value = Expand(value, lookup)
+			if value, err = ExpandLimited(value, lookup, room); err != nil {
+				return nil, environmentTooLarge(e.Name)
+			}
 		case e.ValueFrom != nil:
 			value, skip, err = valueFrom(pod, c, e.ValueFrom, src, configMap, secret)
 			if err != nil {
@@ -122,7 +132,9 @@ func Make(pod *corev1.Pod, c *corev1.Container, src Sources) ([]Var, error) {
 			}
 		}
 		if !skip {
-			set(&order, e.Name, value)
+			if err := set(&order, e.Name, value); err != nil {
+				return nil, err
+			}
 		}
 	}
 
@@ -154,7 +166,7 @@ func valueFrom(pod *corev1.Pod, c *corev1.Container, from *corev1.EnvVarSource, 
 				return "", false, fmt.Errorf("resourceFieldRef names container %q, which the pod does not have", n)
 			}
 		}
-		value, err = src.Downward.Resource(target, from.ResourceFieldRef)
+		value, err = src.Downward.ForPod(pod).Resource(target, from.ResourceFieldRef)
 		return value, false, err
 	case from.ConfigMapKeyRef != nil:
 		ref, optional := from.ConfigMapKeyRef, isTrue(from.ConfigMapKeyRef.Optional)
@@ -189,6 +201,9 @@ func valueFrom(pod *corev1.Pod, c *corev1.Container, from *corev1.EnvVarSource, 
 	case from.FileKeyRef != nil:
 		ref := from.FileKeyRef
 		raw, err := src.EnvFile(ref.VolumeName, ref.Path)
+		if errors.Is(err, fs.ErrNotExist) && isTrue(ref.Optional) {
+			return "", true, nil
+		}
 		if err != nil {
 			return "", false, fmt.Errorf("read env file %s of volume %s: %w", ref.Path, ref.VolumeName, err)
 		}
@@ -216,45 +231,6 @@ func findContainer(pod *corev1.Pod, name string) *corev1.Container {
 		}
 	}
 	return nil
-}
-
-// Expand replaces $(NAME) by its value; $$ is a literal $, and references that
-// lookup does not know stay as written.
-func Expand(s string, lookup func(string) (string, bool)) string {
-	if !strings.Contains(s, "$") {
-		return s
-	}
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] != '$' || i+1 == len(s) {
-			b.WriteByte(s[i])
-			continue
-		}
-		switch s[i+1] {
-		case '$':
-			b.WriteByte('$')
-			i++
-		case '(':
-			end := strings.IndexByte(s[i+2:], ')')
-			if end < 0 {
-				b.WriteString("$(")
-				i++
-				continue
-			}
-			name := s[i+2 : i+2+end]
-			if v, ok := lookup(name); ok {
-				b.WriteString(v)
-			} else {
-				b.WriteString("$(" + name + ")")
-			}
-			i += 2 + end
-		default:
-			b.WriteByte('$')
-			b.WriteByte(s[i+1])
-			i++
-		}
-	}
-	return b.String()
 }
 
 // Lookup makes Expand's lookup of an environment.

@@ -49,7 +49,7 @@ func ParseFile(raw []byte, key string) (string, error) {
 			return "", fmt.Errorf("line %d: unexpected text after the closing quote", n+strings.Count(quoted, "\n"))
 		}
 		if name == key {
-			return quoted, nil
+			return strings.Clone(quoted), nil // a substring would keep the whole file in memory
 		}
 		n += strings.Count(quoted, "\n") + 1
 		rest = tail
