@@ -20,6 +20,10 @@ import (
 // maxMessageSize is what upstream's kubelet allows for one CRI message.
 const maxMessageSize = 16 << 20
 
+// maxListSize limits the lists of sandboxes and containers. They carry every pod's annotations,
+// so 64 valid pods would exceed maxMessageSize and hide all others.
+const maxListSize = 128 << 20
+
 // Config says where the runtime is.
 type Config struct {
 	// RuntimeEndpoint is unix:///path or a plain path; ImageEndpoint defaults to it.
@@ -98,6 +102,7 @@ func dial(endpoint string) (*grpc.ClientConn, error) {
 			return d.DialContext(ctx, "unix", addr)
 		}),
 		grpc.WithConnectParams(reconnect),
+		grpc.WithUnaryInterceptor(withTimeout),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageSize), grpc.MaxCallSendMsgSize(maxMessageSize)),
 	)
 }

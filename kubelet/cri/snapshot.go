@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -141,11 +142,11 @@ func (c *Client) Pods(ctx context.Context) (map[types.UID]*Pod, error) {
 // list takes statuses from the cache as long as the state in the list agrees with
 // them: everything else in them changes with the state only.
 func (c *Client) list(ctx context.Context, selector map[string]string) (map[types.UID]*Pod, error) {
-	sb, err := c.Runtime.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{Filter: &runtimeapi.PodSandboxFilter{LabelSelector: selector}})
+	sb, err := c.Runtime.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{Filter: &runtimeapi.PodSandboxFilter{LabelSelector: selector}}, grpc.MaxCallRecvMsgSize(maxListSize))
 	if err != nil {
 		return nil, fmt.Errorf("list sandboxes: %w", err)
 	}
-	cs, err := c.Runtime.ListContainers(ctx, &runtimeapi.ListContainersRequest{Filter: &runtimeapi.ContainerFilter{LabelSelector: selector}})
+	cs, err := c.Runtime.ListContainers(ctx, &runtimeapi.ListContainersRequest{Filter: &runtimeapi.ContainerFilter{LabelSelector: selector}}, grpc.MaxCallRecvMsgSize(maxListSize))
 	if err != nil {
 		return nil, fmt.Errorf("list containers: %w", err)
 	}
@@ -162,13 +163,17 @@ func (c *Client) list(ctx context.Context, selector map[string]string) (map[type
 		}
 		return p
 	}
+	// An unreadable status fails the request for its own pod, but not the list of all pods.
+	tolerated := func(err error) bool { return err != nil && selector == nil && ctx.Err() == nil }
 	for _, s := range sb.Items {
 		p := pod(s.Labels)
 		if p == nil {
 			continue
 		}
 		st, err := c.sandbox(ctx, s)
-		if err != nil {
+		if tolerated(err) {
+			st = &Sandbox{ID: s.Id, Ready: s.State == runtimeapi.PodSandboxState_SANDBOX_READY, CreatedAt: unixNano(s.CreatedAt)}
+		} else if err != nil {
 			return nil, err
 		}
 		if st != nil {
@@ -181,7 +186,9 @@ func (c *Client) list(ctx context.Context, selector map[string]string) (map[type
 			continue
 		}
 		st, err := c.container(ctx, item)
-		if err != nil {
+		if tolerated(err) {
+			st = &Container{ID: item.Id, SandboxID: item.PodSandboxId, Name: item.Labels[ContainerNameLabel], CreatedAt: unixNano(item.CreatedAt), ImageID: item.ImageRef, Annotations: item.Annotations}
+		} else if err != nil {
 			return nil, err
 		}
 		if st != nil {

@@ -8,12 +8,16 @@ package objects
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/go-logr/logr"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/clock"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Source lists and watches one kind.
@@ -36,7 +40,31 @@ type Feed[T runtime.Object] struct {
 func Follow[T runtime.Object](ctx context.Context, log *slog.Logger, src Source, example T, feed Feed[T]) {
 	lw := cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{ListWithContextFunc: src.List, WatchFuncWithContext: src.Watch}, src.Client)
 	l := logr.FromSlogHandler(log.Handler())
-	cache.NewReflectorWithOptions(lw, example, store[T]{feed}, cache.ReflectorOptions{Logger: &l, Name: "kubelet"}).RunWithContext(ctx)
+	// After a panic in feed, a new reflector lists everything again.
+	_ = panics.Restart(ctx, log, "kubelet-watch", func(ctx context.Context) error {
+		options := cache.ReflectorOptions{Logger: &l, Name: "kubelet", Clock: cancelableClock{done: ctx.Done()}}
+		cache.NewReflectorWithOptions(lw, example, store[T]{feed}, options).RunWithContext(ctx)
+		return nil
+	})
+}
+
+// cancelableClock cuts waits short once done is closed. While the API server refuses connections,
+// client-go's reflector sleeps for up to a minute without checking its context.
+type cancelableClock struct {
+	clock.RealClock
+	done <-chan struct{}
+}
+
+func (c cancelableClock) After(d time.Duration) <-chan time.Time {
+	elapsed := make(chan time.Time, 1)
+	go func() {
+		select {
+		case <-c.done:
+		case <-time.After(d):
+		}
+		elapsed <- time.Now()
+	}()
+	return elapsed
 }
 
 // store makes a Feed a cache.ReflectorStore.

@@ -40,17 +40,17 @@ func (s *Services) Run(ctx context.Context) {
 	Follow(ctx, s.log, src, &corev1.Service{}, Feed[*corev1.Service]{
 		Replaced: func(all []*corev1.Service) {
 			s.mu.Lock()
+			defer s.mu.Unlock()
 			s.byNS = map[string]map[string]*corev1.Service{}
 			for _, o := range all {
 				s.put(o)
 			}
-			s.mu.Unlock()
 			s.once.Do(func() { close(s.synced) })
 		},
 		Changed: func(o *corev1.Service) {
 			s.mu.Lock()
+			defer s.mu.Unlock()
 			s.put(o)
-			s.mu.Unlock()
 		},
 		Deleted: func(o *corev1.Service) {
 			s.mu.Lock()
