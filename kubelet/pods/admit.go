@@ -2,9 +2,12 @@ package pods
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/component-helpers/node/util/sysctl"
 
 	"github.com/skiff-k8s/skiff/api/podfit"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
@@ -50,7 +53,7 @@ func refuse(pod *corev1.Pod, others []*corev1.Pod, allocatable corev1.ResourceLi
 	}
 	if sc := pod.Spec.SecurityContext; sc != nil {
 		for _, s := range sc.Sysctls {
-			if !safeSysctls[s.Name] {
+			if !safeSysctls[sysctl.NormalizeName(s.Name)] {
 				return "SysctlForbidden", fmt.Sprintf("forbidden sysctl: %q not allowlisted", s.Name)
 			}
 		}
@@ -59,10 +62,16 @@ func refuse(pod *corev1.Pod, others []*corev1.Pod, allocatable corev1.ResourceLi
 		return "OutOfpods", fmt.Sprintf("Node didn't have enough resource: pods, requested: 1, used: %d, capacity: %d", len(others), q.Value())
 	}
 	wanted := podfit.Requests(pod)
-	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory, corev1.ResourceEphemeralStorage} {
+	names := []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory, corev1.ResourceEphemeralStorage}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		if podfit.IsHugePages(name) {
+			names = append(names, name)
+		}
+	}
+	for _, name := range names {
 		capacity, ok := allocatable[name]
 		want := wanted[name]
-		if !ok || want.IsZero() {
+		if !ok && !podfit.IsHugePages(name) || want.IsZero() {
 			continue
 		}
 		used := want.DeepCopy()
@@ -83,12 +92,14 @@ func refuse(pod *corev1.Pod, others []*corev1.Pod, allocatable corev1.ResourceLi
 			return "OutOf" + string(name), fmt.Sprintf("Node didn't have enough resource: %s, requested: %d, used: %d, capacity: %d", name, w, u, c)
 		}
 	}
+	ports := map[int32][]podfit.HostPort{}
 	for _, p := range podfit.HostPorts(&pod.Spec) {
-		for _, o := range others {
-			for _, q := range podfit.HostPorts(&o.Spec) {
-				if p.Conflicts(q) {
-					return "NodePorts", "Predicate NodePorts failed"
-				}
+		ports[p.Port] = append(ports[p.Port], p)
+	}
+	for _, o := range others {
+		for _, q := range podfit.HostPorts(&o.Spec) {
+			if slices.ContainsFunc(ports[q.Port], q.Conflicts) {
+				return "NodePorts", "Predicate NodePorts failed"
 			}
 		}
 	}
@@ -108,5 +119,5 @@ var safeSysctls = map[string]bool{
 	"kernel.shm_rmid_forced": true, "net.ipv4.ip_local_port_range": true, "net.ipv4.tcp_syncookies": true, "net.ipv4.ping_group_range": true,
 	"net.ipv4.ip_unprivileged_port_start": true, "net.ipv4.ip_local_reserved_ports": true, "net.ipv4.tcp_keepalive_time": true,
 	"net.ipv4.tcp_fin_timeout": true, "net.ipv4.tcp_keepalive_intvl": true, "net.ipv4.tcp_keepalive_probes": true,
-	"net.ipv4.tcp_rmem": true, "net.ipv4.tcp_wmem": true,
+	"net.ipv4.tcp_rmem": true, "net.ipv4.tcp_wmem": true, "net.ipv4.tcp_slow_start_after_idle": true, "net.ipv4.tcp_notsent_lowat": true,
 }

@@ -90,9 +90,10 @@ func find(statuses []corev1.ContainerStatus, name string) *corev1.ContainerStatu
 func initialized(in statusInput, all []corev1.ContainerStatus, phase corev1.PodPhase) (bool, string, string) {
 	pod := in.Pod
 	var unknown, incomplete []string
+	byName := indexStatuses(all)
 	for i := range pod.Spec.InitContainers {
 		c := &pod.Spec.InitContainers[i]
-		st := find(all, c.Name)
+		st := byName[c.Name]
 		switch {
 		case st == nil:
 			unknown = append(unknown, c.Name)
@@ -105,7 +106,7 @@ func initialized(in statusInput, all []corev1.ContainerStatus, phase corev1.PodP
 	}
 	// Sidecars that restart don't undo initialisation.
 	for i := range pod.Spec.Containers {
-		if st := find(all, pod.Spec.Containers[i].Name); st != nil &&
+		if st := byName[pod.Spec.Containers[i].Name]; st != nil &&
 			(st.State.Running != nil || st.State.Terminated != nil || st.LastTerminationState.Terminated != nil) {
 			return true, "", ""
 		}
@@ -123,8 +124,9 @@ func initialized(in statusInput, all []corev1.ContainerStatus, phase corev1.PodP
 
 func containersReady(pod *corev1.Pod, all []corev1.ContainerStatus, phase corev1.PodPhase) (bool, string, string) {
 	var unknown, unready []string
+	byName := indexStatuses(all)
 	check := func(c *corev1.Container) {
-		switch st := find(all, c.Name); {
+		switch st := byName[c.Name]; {
 		case st == nil:
 			unknown = append(unknown, c.Name)
 		case !st.Ready:

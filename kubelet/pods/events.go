@@ -6,6 +6,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// maxEventMessage leaves room for the whole output that is kept of a probe.
+const maxEventMessage = 12 << 10
+
 // podEvent records an event of a pod.
 func (m *Manager) podEvent(pod *corev1.Pod, kind, reason, message string) {
 	m.record(pod, "", kind, reason, message)
@@ -23,7 +26,7 @@ func (m *Manager) record(pod *corev1.Pod, path, kind, reason, message string) {
 	uid := pod.UID
 	m.cfg.Recorder.Event(&corev1.ObjectReference{
 		Kind: "Pod", APIVersion: "v1", Namespace: pod.Namespace, Name: pod.Name, UID: uid, ResourceVersion: pod.ResourceVersion, FieldPath: path,
-	}, kind, reason, message)
+	}, kind, reason, truncate(message, maxEventMessage))
 }
 
 func fieldPath(pod *corev1.Pod, name string) string {

@@ -38,6 +38,8 @@ type harness struct {
 	manifests string
 	// apparmor is why the host has none, if so.
 	apparmor error
+	// configure, if set, changes the configuration of the next manager.
+	configure func(*Config)
 
 	m    *Manager
 	stop func()
@@ -70,7 +72,7 @@ func (h *harness) start() {
 	var m *Manager
 	obj := objects.New(objects.Config{Client: h.client, Logger: log, Changed: func(r objects.Ref) { m.ObjectChanged(r) }})
 	rec := record.NewFakeRecorder(10000)
-	m, err = New(Config{
+	cfg := Config{
 		NodeName: "node", Client: h.client, CRI: c, Images: images.New(images.Config{CRI: c}), Objects: obj, Services: objects.NewServices(h.client, log),
 		Volumes: volumes.New(volumes.Config{RootDir: filepath.Join(h.dir, "kubelet"), Mounts: &mount.Twin{}, Objects: obj, Client: h.client, Logger: log}),
 		CRINode: func() *criconfig.Node {
@@ -81,7 +83,11 @@ func (h *harness) start() {
 			return corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("2"), corev1.ResourcePods: resource.MustParse("50")}
 		},
 		NetworkReady: func() error { return nil }, Recorder: rec, PodLogsDir: filepath.Join(h.dir, "logs"), ManifestDir: h.manifests, AppArmor: h.apparmor, Logger: log,
-	})
+	}
+	if h.configure != nil {
+		h.configure(&cfg)
+	}
+	m, err = New(cfg)
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/skiff-k8s/skiff/api/podfit"
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 )
 
@@ -32,7 +34,9 @@ func (w *worker) killPod(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, grac
 		go func() {
 			defer wg.Done()
 			defer turn.done(c.Name)
-			errs[i] = w.killContainer(ctx, pod, specOf(pod, c), c.ID, "", killOther, grace, turn)
+			errs[i] = panics.Call(w.log, workerComponent, func() error {
+				return w.killContainer(ctx, pod, specOf(pod, c), c.ID, "", killOther, grace, turn)
+			})
 		}()
 	}
 	wg.Wait()
@@ -74,7 +78,7 @@ func (w *worker) killContainer(ctx context.Context, pod *corev1.Pod, c *corev1.C
 	if override != nil {
 		grace = *override
 	}
-	left := time.Duration(grace) * time.Second
+	left := durationOf(grace)
 	spend := func(f func(context.Context)) {
 		begun := time.Now()
 		sub, cancel := context.WithTimeout(ctx, left)
@@ -84,6 +88,11 @@ func (w *worker) killContainer(ctx context.Context, pod *corev1.Pod, c *corev1.C
 	}
 	if c.Lifecycle != nil && c.Lifecycle.PreStop != nil && left > 0 {
 		spend(func(sub context.Context) {
+			if c.Lifecycle.PreStop.Sleep != nil {
+				var done func()
+				sub, done = w.preStops.start(sub, id)
+				defer done()
+			}
 			ip := ""
 			if rt, err := w.m.cfg.CRI.PodStatus(sub, w.uid); err == nil {
 				ip = first(rt.IPs(), pod, w.m.cfg.HostIPs())
@@ -114,6 +123,11 @@ func (w *worker) killContainer(ctx context.Context, pod *corev1.Pod, c *corev1.C
 		return fmt.Errorf("stop container %s: %w", c.Name, err)
 	}
 	return nil
+}
+
+// durationOf converts seconds from a pod's spec without overflowing.
+func durationOf(seconds int64) time.Duration {
+	return time.Duration(min(max(seconds, 0), math.MaxInt32)) * time.Second
 }
 
 // containerGrace in seconds: the pod's deletion's, else that of the probe that
@@ -158,7 +172,7 @@ func newTurns(pod *corev1.Pod, rt *cri.Pod) *turns {
 	}
 	for i := len(pod.Spec.InitContainers) - 1; i >= 0; i-- {
 		if c := &pod.Spec.InitContainers[i]; podfit.Restartable(c) {
-			t.after[c.Name] = append([]string(nil), before...)
+			t.after[c.Name] = before
 			before = append(before, c.Name)
 		}
 	}

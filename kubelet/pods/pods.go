@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"github.com/skiff-k8s/skiff/host/cgroup"
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 	"github.com/skiff-k8s/skiff/kubelet/criconfig"
 	"github.com/skiff-k8s/skiff/kubelet/images"
@@ -131,11 +132,13 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Unlock()
 	var wg sync.WaitGroup
 	run := func(f func(context.Context)) {
-		wg.Add(1)
-		go func() { defer wg.Done(); f(ctx) }()
+		wg.Go(func() {
+			_ = panics.Restart(ctx, m.log, "kubelet-pods", func(ctx context.Context) error { f(ctx); return nil })
+		})
 	}
-	run(m.probes.Run)
-	run(m.writer.run)
+	// These two recover from panics per probe and per write.
+	wg.Go(func() { m.probes.Run(ctx) })
+	wg.Go(func() { m.writer.run(ctx) })
 	run(m.watchRuntime)
 	run(m.watchManifests)
 	run(m.watchURL)

@@ -1,6 +1,7 @@
 package pods
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -13,9 +14,11 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/skiff-k8s/skiff/internal/fstree"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 	"github.com/skiff-k8s/skiff/kubelet/criconfig"
 	"github.com/skiff-k8s/skiff/kubelet/environ"
@@ -88,6 +91,9 @@ func (s *starter) run(ctx context.Context, c *corev1.Container, last *cri.Contai
 		return &waitReason{reason, msg}, never, fmt.Errorf("start container %s: %w", c.Name, err)
 	}
 
+	if err := unsupportedContainer(c); err != nil {
+		return fail("CreateContainerConfigError", err)
+	}
 	img, ierr := m.cfg.Images.Ensure(ctx, images.Request{
 		Pod: s.pod.UID, Image: c.Image, Policy: c.ImagePullPolicy, Secrets: m.pullSecrets(ctx, s.pod), Sandbox: s.cfg,
 		Event: func(kind, reason, msg string) { m.containerEvent(s.pod, c, kind, reason, msg) },
@@ -146,10 +152,11 @@ func (s *starter) run(ctx context.Context, c *corev1.Container, last *cri.Contai
 		return fail("RunContainerError", errors.New(strings.ReplaceAll(cri.Message(err), id, c.Name)))
 	}
 	m.containerEvent(s.pod, c, corev1.EventTypeNormal, "Started", "Container started")
+	pruneMessageFiles(filepath.Join(m.cfg.Volumes.PodDir(s.pod.UID), "containers", c.Name), 2+m.cfg.Dead.perContainer())
 	m.linkLog(s.pod, c.Name, id, filepath.Join(s.cfg.LogDirectory, cfg.LogPath))
 
 	if c.Lifecycle != nil && c.Lifecycle.PostStart != nil {
-		w.report(ctx, s.pod) // a hook may take long; the container runs meanwhile
+		// The container is not reported as running, and so not as ready, until the hook returns.
 		if msg, err := m.hook(ctx, s.pod, c, id, first(s.ips, s.pod, m.cfg.HostIPs()), c.Lifecycle.PostStart); err != nil {
 			if ctx.Err() != nil {
 				return &waitReason{"PostStartHookError", err.Error()}, never, err
@@ -184,7 +191,8 @@ func (s *starter) ownMounts(c *corev1.Container, mounts []*runtimeapi.Mount) ([]
 			return nil, err
 		}
 		path := filepath.Join(dir, "etc-hosts")
-		if have, err := os.ReadFile(path); err != nil || string(have) != string(raw) {
+		// Containers can write to this file, so its size is not trusted.
+		if !bytes.Equal(tail(path, int64(len(raw))+1), raw) {
 			// In place: running containers have this very file mounted.
 			if err := makeDir(dir); err != nil {
 				return nil, err
@@ -215,14 +223,16 @@ func (s *starter) ownMounts(c *corev1.Container, mounts []*runtimeapi.Mount) ([]
 
 // writeOpen writes a file with exactly that mode, whatever the umask.
 func writeOpen(path string, raw []byte, mode os.FileMode) error {
-	if err := os.WriteFile(path, raw, mode); err != nil {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_NOFOLLOW|unix.O_NONBLOCK, mode)
+	if err != nil {
 		return err
 	}
-	return os.Chmod(path, mode)
+	_, err = f.Write(raw)
+	return errors.Join(err, f.Chmod(mode), f.Close())
 }
 
 func makeDir(path string) error {
-	if err := os.MkdirAll(path, 0o755); err != nil {
+	if err := os.MkdirAll(path, 0o750); err != nil {
 		return fmt.Errorf("make directory: %w", err)
 	}
 	return nil
@@ -244,6 +254,9 @@ func nextLog(dir string) int {
 	}
 	return next
 }
+
+// maxEnvFile limits a file that fileKeyRef names.
+const maxEnvFile = 1 << 20
 
 // environment of a container.
 func (m *Manager) environment(ctx context.Context, pod *corev1.Pod, c *corev1.Container, ips []string) ([]environ.Var, error) {
@@ -271,12 +284,7 @@ func (m *Manager) environment(ctx context.Context, pod *corev1.Pod, c *corev1.Co
 			if err != nil {
 				return nil, err
 			}
-			root, err := os.OpenRoot(dir)
-			if err != nil {
-				return nil, err
-			}
-			defer root.Close()
-			return root.ReadFile(path)
+			return fstree.ReadFile(dir, path, maxEnvFile)
 		},
 		Downward: environ.Downward{HostIPs: host, PodIPs: ips, Allocatable: m.cfg.Allocatable()},
 	})

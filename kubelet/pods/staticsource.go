@@ -16,6 +16,8 @@ import (
 	"github.com/fsnotify/fsnotify"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // How often sources of static pods are looked at, changes of files apart, and what is taken
@@ -115,6 +117,9 @@ func readManifests(path, node string) (found, error) {
 		if err == nil && !fi.Mode().IsRegular() {
 			err = errors.New("not a regular file")
 		}
+		if err == nil && fi.Size() > maxManifest {
+			err = fmt.Errorf("the file is larger than %d bytes", maxManifest)
+		}
 		if err == nil {
 			raw, err = os.ReadFile(f)
 		}
@@ -123,7 +128,10 @@ func readManifests(path, node string) (found, error) {
 		}
 		var pods []*corev1.Pod
 		if err == nil {
-			pods, err = staticPods(raw, origin{fileSource, f, node})
+			err = panics.Call(nil, "kubelet-pods", func() (err error) {
+				pods, err = staticPods(raw, origin{fileSource, f, node})
+				return err
+			})
 		}
 		if err != nil {
 			out.failed[f] = err
@@ -194,7 +202,15 @@ func (m *Manager) setStatic(ctx context.Context, source string, f found) {
 	if f.failed == nil {
 		f.failed = map[string]error{}
 	}
+	m.replaceStatic(source, f)
+	m.tellFailed(source, f.failed)
+	m.syncMirrors(ctx)
+}
+
+// replaceStatic starts and stops workers to match f, and adds name conflicts to f.failed.
+func (m *Manager) replaceStatic(source string, f found) {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	now := map[types.UID]bool{}
 	names := map[string]types.UID{}
 	for uid, p := range m.static {
@@ -246,9 +262,6 @@ func (m *Manager) setStatic(ctx context.Context, source string, f found) {
 	}
 	m.sources[source] = true
 	m.fileDone = m.sources[fileSource] && m.sources[httpSource]
-	m.mu.Unlock()
-	m.tellFailed(source, f.failed)
-	m.syncMirrors(ctx)
 }
 
 // startStatic gives static pods workers, but for those that follow one of their name which

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/skiff-k8s/skiff/api/podfit"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
@@ -34,6 +35,8 @@ type statusInput struct {
 	Terminal bool
 	// Resize are the conditions that tell of a resize.
 	Resize []corev1.PodCondition
+	// RecursiveReadOnly is whether the runtime supports recursive read-only mounts.
+	RecursiveReadOnly bool
 
 	// restarting: all containers are being restarted in place, or just were.
 	restarting bool
@@ -201,7 +204,7 @@ func containerStatus(in statusInput, c *corev1.Container, old *corev1.ContainerS
 			st.RestartCount++
 		}
 	}
-	if st.VolumeMounts = volumeMounts(c); old != nil && len(runs) > 0 && old.ContainerID == st.ContainerID && len(old.VolumeMounts) > 0 {
+	if st.VolumeMounts = volumeMounts(c, in.RecursiveReadOnly); old != nil && len(runs) > 0 && old.ContainerID == st.ContainerID && len(old.VolumeMounts) > 0 {
 		st.VolumeMounts = old.VolumeMounts
 	}
 
@@ -224,7 +227,7 @@ func containerStatus(in statusInput, c *corev1.Container, old *corev1.ContainerS
 		if st.State.Terminated != nil {
 			st.LastTerminationState = st.State
 		}
-		st.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: why.Reason, Message: why.Message}}
+		st.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: why.Reason, Message: truncate(why.Message, maxMessage)}}
 	}
 	return st
 }
@@ -245,7 +248,7 @@ func fromRuntime(in statusInput, c *corev1.Container, r *cri.Container, old *cor
 		st.State.Running = &corev1.ContainerStateRunning{StartedAt: apiTime(r.StartedAt)}
 	case r.State == cri.StateExited:
 		st.State.Terminated = &corev1.ContainerStateTerminated{
-			ExitCode: r.ExitCode, Reason: r.Reason, Message: r.Message, StartedAt: apiTime(r.StartedAt), FinishedAt: apiTime(r.FinishedAt), ContainerID: id,
+			ExitCode: r.ExitCode, Reason: r.Reason, Message: truncate(r.Message, messageShare(in.Pod)), StartedAt: apiTime(r.StartedAt), FinishedAt: apiTime(r.FinishedAt), ContainerID: id,
 		}
 	case r.State == cri.StateUnknown && old != nil && old.State.Running != nil:
 		st.State.Terminated = &corev1.ContainerStateTerminated{Reason: "ContainerStatusUnknown", Message: "The container could not be located when the pod was terminated", ExitCode: 137}
@@ -295,14 +298,14 @@ func actualResources(c *corev1.Container, r *cri.Container) *corev1.ResourceRequ
 	return out
 }
 
-func volumeMounts(c *corev1.Container) []corev1.VolumeMountStatus {
+func volumeMounts(c *corev1.Container, recursive bool) []corev1.VolumeMountStatus {
 	var out []corev1.VolumeMountStatus
 	for i := range c.VolumeMounts {
 		vm := &c.VolumeMounts[i]
 		v := corev1.VolumeMountStatus{Name: vm.Name, MountPath: vm.MountPath, ReadOnly: vm.ReadOnly}
 		if vm.ReadOnly {
 			mode := corev1.RecursiveReadOnlyDisabled
-			if vm.RecursiveReadOnly != nil && *vm.RecursiveReadOnly == corev1.RecursiveReadOnlyEnabled {
+			if want := ptr.Deref(vm.RecursiveReadOnly, mode); want == corev1.RecursiveReadOnlyEnabled || want == corev1.RecursiveReadOnlyIfPossible && recursive {
 				mode = corev1.RecursiveReadOnlyEnabled
 			}
 			v.RecursiveReadOnly = &mode
@@ -368,13 +371,10 @@ func readiness(in statusInput, s *corev1.PodStatus) {
 		st.Started = &started
 		st.Ready = st.State.Terminated != nil && st.State.Terminated.ExitCode == 0
 	}
-	for i := range s.ContainerStatuses {
-		st := &s.ContainerStatuses[i]
-		for j := range in.Pod.Spec.Containers {
-			if c := &in.Pod.Spec.Containers[j]; c.Name == st.Name {
-				set(c, st)
-			}
-		}
+	byName := indexStatuses(s.ContainerStatuses)
+	for i := range in.Pod.Spec.Containers {
+		c := &in.Pod.Spec.Containers[i]
+		set(c, byName[c.Name])
 	}
 }
 

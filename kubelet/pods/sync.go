@@ -22,6 +22,9 @@ func (w *worker) sync(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, st core
 		w.evict(*e)
 		return
 	}
+	if len(rt.Containers) == 0 && w.holdUnsupported(pod, rt) {
+		return
+	}
 	w.publish(pod, st, false)
 
 	if err := w.m.runtimeReady(); err != nil {
@@ -147,7 +150,11 @@ func (w *worker) execute(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, a ac
 		if rt.Running() || len(rt.Sandboxes) > 0 && !a.CreateSandbox {
 			acted = true
 		}
-		if err := w.killPod(ctx, pod, rt, nil); err != nil {
+		stop := w.stopPod
+		if a.CreateSandbox {
+			stop = w.killPod // the old sandbox cannot serve, and its containers are replaced
+		}
+		if err := stop(ctx, pod, rt, nil); err != nil {
 			return true, err
 		}
 		if !a.CreateSandbox {
@@ -165,7 +172,8 @@ func (w *worker) execute(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, a ac
 		if k.Reason == killOther {
 			w.forgiven[k.ID] = true // its end is no crash
 		}
-		if err := w.killContainer(ctx, pod, k.Container, k.ID, k.Message, k.Reason, nil, nil); err != nil {
+		stop := func() error { return w.killContainer(ctx, pod, k.Container, k.ID, k.Message, k.Reason, nil, nil) }
+		if err := w.whileStopping(ctx, a.Kill, stop); err != nil {
 			return true, err
 		}
 	}

@@ -26,17 +26,12 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, st
 
 	if !w.ended {
 		if rt.Running() {
-			// Terminal phases are told once nothing runs any more: controllers replace
-			// pods by them.
-			if terminalPhase(st.Phase) && !terminalPhase(pod.Status.Phase) {
-				st.Phase = w.oldStatus(pod).Phase
-			}
-			w.publish(pod, st, false)
+			w.publishLive(pod, st)
 			var override *int64
 			if w.overridesGrace(pod, ev) {
 				override = &grace
 			}
-			if err := w.killPod(ctx, pod, rt, override); err != nil {
+			if err := w.stopPod(ctx, pod, rt, override); err != nil {
 				if ctx.Err() == nil {
 					w.log.Warn("end pod", "error", err)
 					w.retry()

@@ -1,10 +1,13 @@
 package pods
 
 import (
-	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -17,6 +20,7 @@ const (
 	maxMessage      = 4096
 	maxMessageLog   = 2048
 	maxMessageLines = 80
+	maxPodMessages  = 12 << 10
 )
 
 // ReadTerminationMessage is what a finished container left in its termination
@@ -48,19 +52,45 @@ func tail(path string, limit int64) []byte {
 	if err != nil || !fi.Mode().IsRegular() {
 		return nil
 	}
-	f, err := os.Open(path)
+	// The file may have been replaced since, or be under a lease: neither may block.
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	if fi.Size() > limit {
-		if _, err := f.Seek(-limit, io.SeekEnd); err != nil {
-			return nil
-		}
-	}
-	raw, err := io.ReadAll(io.LimitReader(f, limit))
-	if err != nil {
+	if fi, err = f.Stat(); err != nil || !fi.Mode().IsRegular() {
 		return nil
 	}
-	return raw
+	raw := make([]byte, min(fi.Size(), limit))
+	n, _ := f.ReadAt(raw, fi.Size()-int64(len(raw))) // short if it was truncated meanwhile
+	return raw[:n]
+}
+
+// messageShare is each container's share of the termination messages in a pod's status.
+func messageShare(pod *corev1.Pod) int {
+	return maxPodMessages / max(1, len(pod.Spec.Containers)+len(pod.Spec.InitContainers)+len(pod.Spec.EphemeralContainers))
+}
+
+// truncate cuts s to at most limit bytes without splitting a character.
+func truncate(s string, limit int) string {
+	if len(s) <= limit {
+		return s
+	}
+	return strings.Clone(strings.ToValidUTF8(s[:limit], ""))
+}
+
+// pruneMessageFiles keeps the newest termination message files of a container. Every run adds
+// one, and they count towards the pod's ephemeral storage.
+func pruneMessageFiles(dir string, keep int) {
+	entries, _ := os.ReadDir(dir) // what is missed here is deleted with the pod
+	var files []fs.FileInfo
+	for _, e := range entries {
+		if fi, err := e.Info(); err == nil {
+			files = append(files, fi)
+		}
+	}
+	slices.SortFunc(files, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	for _, fi := range files[min(keep, len(files)):] {
+		_ = os.Remove(filepath.Join(dir, fi.Name()))
+	}
 }

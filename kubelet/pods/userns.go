@@ -13,6 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // User namespaces of pods (KEP-127): each pod gets 65,536 ids of the host that no
@@ -106,7 +108,7 @@ func (m *Manager) userNamespace(ctx context.Context, pod *corev1.Pod) (*runtimea
 		if err := makeDir(m.cfg.Volumes.PodDir(pod.UID)); err != nil {
 			return nil, err
 		}
-		if err := os.WriteFile(path(pod.UID), raw, 0o644); err != nil {
+		if err := atomicfile.Write(path(pod.UID), raw, 0o600, atomicfile.Durable); err != nil {
 			return nil, fmt.Errorf("remember the pod's user ids: %w", err)
 		}
 		t.ranges[first] = pod.UID

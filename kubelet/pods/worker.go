@@ -1,6 +1,7 @@
 package pods
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -10,9 +11,13 @@ import (
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 	"github.com/skiff-k8s/skiff/kubelet/probes"
 )
+
+// workerComponent labels the panics of pod workers.
+const workerComponent = "kubelet-pod-worker"
 
 // worker does everything to one pod.
 type worker struct {
@@ -20,6 +25,8 @@ type worker struct {
 	uid  types.UID
 	log  *slog.Logger
 	wake chan struct{}
+
+	preStops preStops
 
 	mu       sync.Mutex
 	pod      *corev1.Pod // as desired; shared, never changed
@@ -44,6 +51,10 @@ type worker struct {
 	failures  int  // of steps in a row
 	mountFail int
 	nextAt    time.Time
+
+	// mirrorRead is set once a static pod's mirror was looked up; inherited is its status then.
+	mirrorRead bool
+	inherited  *corev1.PodStatus
 }
 
 func newWorker(m *Manager, pod *corev1.Pod) *worker {
@@ -153,7 +164,11 @@ func (w *worker) run(ctx context.Context) {
 		case <-timer.C:
 		}
 		w.nextAt = time.Time{}
-		done := w.step(ctx)
+		done := false
+		if err := panics.Call(w.log, workerComponent, func() error { done = w.step(ctx); return nil }); err != nil {
+			w.m.podEvent(w.desired(), corev1.EventTypeWarning, "FailedSync", "Internal error, will retry: "+err.Error())
+			w.retry()
+		}
 		if done {
 			w.m.finished(w)
 			return
@@ -196,6 +211,12 @@ func (w *worker) step(parent context.Context) bool {
 		w.mu.Unlock()
 	}()
 
+	if w.m.cfg.RuntimeName() == "" {
+		// Container IDs in the status start with this name. Its arrival wakes all workers.
+		w.again(time.Now().Add(time.Second))
+		return false
+	}
+	w.readMirror(pod)
 	if w.ended && !(gone || pod.DeletionTimestamp != nil) {
 		return false // it ran to its end and is kept for its status and logs
 	}
@@ -240,7 +261,7 @@ func (w *worker) deadline(pod *corev1.Pod) *Eviction {
 	if start.IsZero() {
 		return nil
 	}
-	end := start.Add(time.Duration(*pod.Spec.ActiveDeadlineSeconds) * time.Second)
+	end := start.Add(durationOf(*pod.Spec.ActiveDeadlineSeconds))
 	if time.Now().Before(end) {
 		w.again(end)
 		return nil
@@ -249,10 +270,7 @@ func (w *worker) deadline(pod *corev1.Pod) *Eviction {
 }
 
 func (w *worker) oldStatus(pod *corev1.Pod) *corev1.PodStatus {
-	if w.status != nil {
-		return w.status
-	}
-	return &pod.Status
+	return cmp.Or(w.status, w.inherited, &pod.Status)
 }
 
 func (w *worker) makeStatus(pod *corev1.Pod, rt *cri.Pod, terminal bool) corev1.PodStatus {
@@ -260,7 +278,7 @@ func (w *worker) makeStatus(pod *corev1.Pod, rt *cri.Pod, terminal bool) corev1.
 	return makeStatus(statusInput{
 		Resize: w.resize.conditions(pod, w.oldStatus(pod), now),
 		Pod:    pod, Runtime: rt, Old: w.oldStatus(pod), Waiting: w.waiting, Probes: w.m.probes, HostIPs: w.m.cfg.HostIPs(),
-		RuntimeName: w.m.cfg.RuntimeName(), Terminal: terminal, Now: now,
+		RuntimeName: w.m.cfg.RuntimeName(), Terminal: terminal, Now: now, RecursiveReadOnly: w.m.cfg.CRINode().RecursiveReadOnly,
 	})
 }
 
@@ -273,7 +291,7 @@ func (w *worker) publish(pod *corev1.Pod, st corev1.PodStatus, del bool) {
 	w.mu.Lock()
 	w.shown = &st
 	w.mu.Unlock()
-	if pod.Annotations[orphanAnnotation] == "" {
+	if pod.Annotations[orphanAnnotation] == "" && (w.mirrorRead || !isStatic(pod)) {
 		w.m.writer.set(pod, st, del)
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // writers that work at once.
@@ -90,7 +92,8 @@ func (w *writer) run(ctx context.Context) {
 				if down {
 					return
 				}
-				if err := w.write(ctx, uid); err != nil && ctx.Err() == nil {
+				err := panics.Call(w.log, "kubelet-status", func() error { return w.write(ctx, uid) })
+				if err != nil && ctx.Err() == nil {
 					w.log.Warn("write pod status", "uid", uid, "error", err)
 					w.queue.AddRateLimited(uid)
 				} else {

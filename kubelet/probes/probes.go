@@ -15,6 +15,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Kind of probe.
@@ -88,6 +90,7 @@ type probe struct {
 	running bool
 	hold    bool // failed for good: the container is to be killed
 	gone    bool
+	decided bool // a threshold was reached at least once
 
 	result Result
 	last   Result
@@ -116,7 +119,7 @@ func New(cfg Config) *Manager {
 }
 
 // Set says which containers of a pod run: their probes start, all others end.
-// Terminating pods are probed for readiness only.
+// Terminating pods are not probed for liveness.
 func (m *Manager) Set(pod *corev1.Pod, podIP string, targets []Target, terminating bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -128,12 +131,15 @@ func (m *Manager) Set(pod *corev1.Pod, podIP string, targets []Target, terminati
 	for _, t := range targets {
 		for _, k := range []Kind{Startup, Liveness, Readiness} {
 			spec := specOf(t.Container, k)
-			if spec == nil || terminating && k != Readiness {
+			if spec == nil || terminating && k == Liveness {
 				continue
 			}
 			id := key{t.Container.Name, k}
 			if p := old[id]; p != nil && p.target.ID == t.ID {
 				p.pod, p.podIP = pod, podIP
+				if !p.decided && (k == Readiness && t.Ready || k == Startup && t.Started) {
+					p.result = Success // the previous status of a static pod arrives late
+				}
 				next[id] = p
 				continue
 			}
@@ -269,7 +275,10 @@ func (m *Manager) startDue(ctx context.Context) time.Duration {
 		m.wg.Add(1)
 		go func() {
 			defer m.wg.Done()
-			m.execute(ctx, p, pod, ip, target)
+			_ = panics.Call(m.cfg.Logger, "kubelet-probe", func() error {
+				m.execute(ctx, p, pod, ip, target)
+				return nil
+			})
 		}()
 	}
 	return time.Hour
@@ -282,16 +291,38 @@ func (m *Manager) waits(p *probe) bool {
 }
 
 func (m *Manager) execute(ctx context.Context, p *probe, pod *corev1.Pod, ip string, target Target) {
-	ctx, cancel := context.WithTimeout(ctx, max(time.Duration(p.spec.TimeoutSeconds)*time.Second, time.Second))
+	attempt, cancel := context.WithTimeout(ctx, max(time.Duration(p.spec.TimeoutSeconds)*time.Second, time.Second))
 	begun := time.Now()
-	ok, output, err := m.cfg.Run(ctx, pod, ip, target, p.spec)
+	var ok bool
+	var output string
+	err := panics.Call(m.cfg.Logger, "kubelet-probe", func() (err error) {
+		ok, output, err = m.cfg.Run(attempt, pod, ip, target, p.spec)
+		return err
+	})
 	cancel()
+	if ctx.Err() != nil {
+		return // the kubelet is stopping, which says nothing about the container
+	}
+	counted, changed := m.record(p, begun, ok, err)
+	if changed {
+		defer m.cfg.Changed(pod.UID)
+	}
+	switch {
+	case !counted:
+	case err != nil:
+		m.cfg.Unhealthy(pod, target.Container, fmt.Sprintf("%s probe errored: %s", p.kind, limit(err.Error())))
+	case !ok:
+		m.cfg.Unhealthy(pod, target.Container, fmt.Sprintf("%s probe failed: %s", p.kind, limit(output)))
+	}
+}
 
+// record stores the outcome of one run and schedules the next.
+func (m *Manager) record(p *probe, begun time.Time, ok bool, err error) (counted, changed bool) {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	p.running = false
 	if p.gone {
-		m.mu.Unlock()
-		return
+		return false, false
 	}
 	if p.first.IsZero() {
 		p.first = begun
@@ -301,11 +332,9 @@ func (m *Manager) execute(ctx context.Context, p *probe, pod *corev1.Pod, ip str
 		if due := begun.Add(earlyWait << p.early); due.Before(p.first.Add(period(p.spec))) {
 			p.early++
 			m.push(p, due)
-			m.mu.Unlock()
-			return
+			return false, false
 		}
 	}
-	changed := false
 	if err == nil {
 		changed = m.count(p, ok)
 	}
@@ -327,17 +356,7 @@ func (m *Manager) execute(ctx context.Context, p *probe, pod *corev1.Pod, ip str
 			}
 		}
 	}
-	m.mu.Unlock()
-
-	switch {
-	case err != nil:
-		m.cfg.Unhealthy(pod, target.Container, fmt.Sprintf("%s probe errored: %v", p.kind, err))
-	case !ok:
-		m.cfg.Unhealthy(pod, target.Container, fmt.Sprintf("%s probe failed: %s", p.kind, output))
-	}
-	if changed {
-		m.cfg.Changed(pod.UID)
-	}
+	return true, changed
 }
 
 // count applies the thresholds and tells whether the result changed.
@@ -355,6 +374,7 @@ func (m *Manager) count(p *probe, ok bool) bool {
 	if r == Failure {
 		threshold = int(p.spec.FailureThreshold)
 	}
+	p.decided = p.decided || p.run >= threshold
 	if p.run < threshold || p.result == r {
 		return false
 	}

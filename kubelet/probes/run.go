@@ -21,10 +21,18 @@ import (
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/skiff-k8s/skiff/kubelet/environ"
 )
 
 // maxOutput of a probe that is kept.
 const maxOutput = 10 << 10
+
+// maxReply limits the response headers of a probe or hook, and a gRPC health response.
+const maxReply = 1 << 20
+
+// errNoAddress prevents dialing an empty host, which would reach the node's own loopback.
+var errNoAddress = errors.New("the pod has no IP address")
 
 // UserAgent of HTTP and gRPC probes; programs recognise it by the prefix.
 const UserAgent = "kube-probe/1.37"
@@ -38,7 +46,11 @@ func Runner(exec Exec) func(context.Context, *corev1.Pod, string, Target, *corev
 		switch {
 		case p.Exec != nil:
 			timeout := max(time.Duration(p.TimeoutSeconds)*time.Second, time.Second)
-			out, code, err := exec(ctx, t.ID, p.Exec.Command, timeout)
+			command, err := environ.ExpandCommand(p.Exec.Command, literalEnv(t.Container))
+			if err != nil {
+				return false, "", err
+			}
+			out, code, err := exec(ctx, t.ID, command, timeout)
 			if status.Code(err) == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded) {
 				return false, fmt.Sprintf("command timed out: %q timed out after %v", strings.Join(p.Exec.Command, " "), timeout), nil
 			}
@@ -62,6 +74,9 @@ func Runner(exec Exec) func(context.Context, *corev1.Pod, string, Target, *corev
 			if host == "" {
 				host = podIP
 			}
+			if host == "" {
+				return false, "", errNoAddress
+			}
 			var d net.Dialer
 			conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 			if err != nil {
@@ -70,11 +85,24 @@ func Runner(exec Exec) func(context.Context, *corev1.Pod, string, Target, *corev
 			_ = conn.Close()
 			return true, "", nil
 		case p.GRPC != nil:
+			if podIP == "" {
+				return false, "", errNoAddress
+			}
 			ok, out := health(ctx, net.JoinHostPort(podIP, strconv.Itoa(int(p.GRPC.Port))), p.GRPC.Service, time.Duration(p.TimeoutSeconds)*time.Second)
 			return ok, out, nil
 		}
 		return false, "", fmt.Errorf("missing probe handler for %s_%s:%s", pod.Name, pod.Namespace, t.Container.Name)
 	}
+}
+
+// literalEnv looks up the values written in the container's spec. As upstream, exec probes see
+// no others.
+func literalEnv(c *corev1.Container) func(string) (string, bool) {
+	vars := make([]environ.Var, len(c.Env))
+	for i, e := range c.Env {
+		vars[i] = environ.Var{Name: e.Name, Value: e.Value}
+	}
+	return environ.Lookup(vars)
 }
 
 // ResolvePort turns a port number or the name of a container's port into a number.
@@ -111,12 +139,15 @@ func HTTPTarget(c *corev1.Container, podIP string, g *corev1.HTTPGetAction) (*ur
 	if host == "" {
 		host = podIP
 	}
+	if host == "" {
+		return nil, nil, errNoAddress
+	}
 	scheme := strings.ToLower(string(g.Scheme))
 	if scheme == "" {
 		scheme = "http"
 	}
 	u, err := url.Parse(g.Path)
-	if err != nil {
+	if err != nil || u.Opaque != "" {
 		u = &url.URL{Path: g.Path}
 	}
 	u.Scheme, u.Host = scheme, net.JoinHostPort(host, strconv.Itoa(port))
@@ -150,10 +181,11 @@ func Get(ctx context.Context, u *url.URL, h http.Header) (bool, string) {
 		req.Host = host
 	}
 	tr := &http.Transport{
-		TLSClientConfig:    &tls.Config{InsecureSkipVerify: true}, // containers have certificates of all kinds
-		DisableKeepAlives:  true,
-		DisableCompression: true,
-		Proxy:              nil,
+		TLSClientConfig:        &tls.Config{InsecureSkipVerify: true}, // containers have certificates of all kinds
+		DisableKeepAlives:      true,
+		DisableCompression:     true,
+		Proxy:                  nil,
+		MaxResponseHeaderBytes: maxReply,
 	}
 	defer tr.CloseIdleConnections()
 	client := &http.Client{Transport: tr, CheckRedirect: func(next *http.Request, via []*http.Request) error {
@@ -185,7 +217,8 @@ func health(ctx context.Context, addr string, service *string, timeout time.Dura
 	if service != nil {
 		name = *service
 	}
-	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUserAgent(UserAgent))
+	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUserAgent(UserAgent),
+		grpc.WithNoProxy(), grpc.WithMaxHeaderListSize(maxReply), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReply)))
 	if err != nil {
 		return false, fmt.Sprintf("error: failed to connect service at %q: %+v", addr, err)
 	}
