@@ -9,6 +9,7 @@
 package kubelet
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -34,6 +35,7 @@ import (
 	"github.com/skiff-k8s/skiff/host/apparmor"
 	"github.com/skiff-k8s/skiff/host/cgroup"
 	"github.com/skiff-k8s/skiff/host/mount"
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 	"github.com/skiff-k8s/skiff/kubelet/criconfig"
 	"github.com/skiff-k8s/skiff/kubelet/environ"
@@ -115,6 +117,20 @@ type Config struct {
 	Logger   *slog.Logger
 	// Profiling serves profiles of the process to those who may proxy to the node.
 	Profiling bool
+
+	// Server holds the security options of the HTTPS server.
+	Server server.Options
+	// SeccompDefault gives RuntimeDefault to containers that name no seccomp profile.
+	SeccompDefault bool
+	// ContainerLogMaxSize is the size in bytes at which a log is rotated (default 10 MiB), and
+	// ContainerLogMaxFiles the number of files kept per container (default 5).
+	ContainerLogMaxSize  int64
+	ContainerLogMaxFiles int
+	// EvictionHard holds thresholds by signal; see eviction.ParseThresholds.
+	EvictionHard map[string]string
+	// EvictionPressureTransitionPeriod is how long a pressure condition outlasts its cause
+	// (default 5 minutes).
+	EvictionPressureTransitionPeriod time.Duration
 }
 
 // Kubelet is a node's agent.
@@ -154,6 +170,8 @@ func (c *Config) setDefaults() {
 	def(&c.CgroupMount, "/sys/fs/cgroup")
 	def(&c.CgroupDriver, "cgroupfs")
 	def(&c.Version, "v1.37.2")
+	c.ContainerLogMaxSize = cmp.Or(c.ContainerLogMaxSize, 10<<20)
+	c.ContainerLogMaxFiles = cmp.Or(c.ContainerLogMaxFiles, 5)
 	if c.MaxPods == 0 {
 		c.MaxPods = 110
 	}
@@ -179,11 +197,11 @@ func New(cfg Config) (*Kubelet, error) {
 	case cfg.CgroupDriver != "cgroupfs":
 		return nil, fmt.Errorf("kubelet: cgroup driver %q is not supported: use cgroupfs", cfg.CgroupDriver)
 	}
-	if err := errors.Join(cfg.ImageGC.Check(), cfg.DeadContainers.Check()); err != nil {
+	thresholds, err := eviction.ParseThresholds(cfg.EvictionHard)
+	if err := errors.Join(err, cfg.ImageGC.Check(), cfg.DeadContainers.Check()); err != nil {
 		return nil, fmt.Errorf("kubelet: %w", err)
 	}
 	k := &Kubelet{cfg: cfg, log: cfg.Logger}
-	var err error
 	if k.cri, err = cri.New(cri.Config{RuntimeEndpoint: cfg.RuntimeEndpoint, ImageEndpoint: cfg.ImageEndpoint, Owner: cfg.Owner, TerminationMessage: pods.ReadTerminationMessage}); err != nil {
 		return nil, err
 	}
@@ -215,8 +233,10 @@ func New(cfg Config) (*Kubelet, error) {
 		Name: cfg.NodeName, Hostname: cfg.HostnameOverride, Client: cfg.Client, HeartbeatClient: cfg.HeartbeatClient, CRI: k.cri, IPs: cfg.NodeIPs,
 		Labels: cfg.Labels, Taints: cfg.Taints, Unschedulable: cfg.Unschedulable, ProviderID: cfg.ProviderID, ExternalCloud: cfg.ExternalCloud, Provided: cfg.ProvidedIPs, Capacity: cfg.Capacity, Reserved: cfg.Reserved, Share: cfg.Share,
 		MaxPods: cfg.MaxPods, Port: int32(port), RootDir: cfg.RootDir, Version: cfg.Version, Recorder: k.recorder, Logger: cfg.Logger,
-		Pressure: func() node.Pressure { return k.eviction.Pressure() },
-		Changed:  func() { k.pods.WakeAll() },
+		Pressure:        func() node.Pressure { return k.eviction.Pressure() },
+		Changed:         func() { k.pods.WakeAll() },
+		Registered:      func(n *corev1.Node) { k.eviction.Resume(n) },
+		EvictionReserve: thresholds.Reserve,
 	}); err != nil {
 		return fail(err)
 	}
@@ -231,7 +251,7 @@ func New(cfg Config) (*Kubelet, error) {
 	if k.pods, err = pods.New(pods.Config{
 		NodeName: cfg.NodeName, Client: cfg.Client, CRI: k.cri, Images: k.puller, Volumes: vols, Objects: k.objects,
 		Services: objects.NewServices(cfg.Client, cfg.Logger), Cgroups: groups, CgroupParent: cfg.CgroupRoot, PodPidsLimit: cfg.PodPidsLimit,
-		CRINode: k.criNode(memory.Value()), HostIPs: func() []string { return cfg.NodeIPs }, Node: k.node.Object, Allocatable: k.node.Allocatable,
+		CRINode: k.criNode(memory.Value(), groups != nil && groups.V2()), HostIPs: func() []string { return cfg.NodeIPs }, Node: k.node.Object, Allocatable: k.node.Allocatable,
 		NetworkReady: k.node.NetworkReady, Runtime: k.node.RuntimeConditions, RuntimeName: k.node.RuntimeName, Recorder: k.recorder,
 		PodLogsDir: cfg.PodLogsDir, ContainerLogsDir: cfg.ContainerLogsDir, ManifestDir: cfg.ManifestDir, ManifestURL: cfg.ManifestURL, ManifestURLHeader: cfg.ManifestURLHeader, Dead: cfg.DeadContainers, Logger: cfg.Logger,
 		AppArmor: apparmor.This().Check(),
@@ -251,18 +271,19 @@ func New(cfg Config) (*Kubelet, error) {
 	k.gc.Listed = k.puller.Keep
 	k.eviction = eviction.New(eviction.Config{
 		Pods: k.pods, Stats: st, PodDir: vols.PodDir, FreeImages: k.gc.Free, Changed: k.node.Kick, Recorder: k.recorder, Node: k.node.Ref(), Logger: cfg.Logger,
+		PodLogsDir: cfg.PodLogsDir, WritableLayers: st.WritableLayers, ImageFs: st.ImageFs, Hard: thresholds, TransitionPeriod: cfg.EvictionPressureTransitionPeriod,
 	})
 	if cfg.GetCertificate != nil {
 		if k.server, err = server.New(server.Config{
 			NodeName: cfg.NodeName, Listener: cfg.Listener, Addr: cfg.ListenAddr, GetCertificate: cfg.GetCertificate, ClientCA: cfg.ClientCA, Client: cfg.Client,
 			Pods: k.pods, CRI: k.cri, LogDir: filepath.Dir(cfg.PodLogsDir), Profiling: cfg.Profiling, Logger: cfg.Logger,
 			Stats:   func(ctx context.Context) (any, error) { return st.Summary(ctx) },
-			Metrics: st.Metrics, Own: k.metrics,
+			Metrics: st.Metrics, Own: k.metrics, Options: cfg.Server,
 		}); err != nil {
 			return fail(err)
 		}
 	}
-	k.rotator = &logs.Rotator{MaxSize: 10 << 20, MaxFiles: 5, Running: k.runningLogs, Logger: cfg.Logger, Reopen: func(ctx context.Context, id string) error {
+	k.rotator = &logs.Rotator{MaxSize: cfg.ContainerLogMaxSize, MaxFiles: cfg.ContainerLogMaxFiles, Running: k.runningLogs, Logger: cfg.Logger, Reopen: func(ctx context.Context, id string) error {
 		_, err := k.cri.Runtime.ReopenContainerLog(ctx, &runtimeapi.ReopenContainerLogRequest{ContainerId: id})
 		return err
 	}}
@@ -281,6 +302,12 @@ func (k *Kubelet) Run(ctx context.Context) error {
 		}
 		if err := os.MkdirAll(d, 0o755); err != nil {
 			return fmt.Errorf("make the kubelet's directories: %w", err)
+		}
+	}
+	// Earlier releases left these open to all users of the host.
+	for _, d := range []string{filepath.Join(k.cfg.RootDir, "pods"), k.cfg.PodLogsDir} {
+		if err := restrict(d); err != nil {
+			return fmt.Errorf("restrict access to pod data: %w", err)
 		}
 	}
 	if err := k.pods.EnsureRoots(); err != nil {
@@ -309,7 +336,9 @@ func (k *Kubelet) Run(ctx context.Context) error {
 		}()
 	}
 	forever := func(f func(context.Context)) func(context.Context) error {
-		return func(ctx context.Context) error { f(ctx); return nil }
+		return func(ctx context.Context) error {
+			return panics.Restart(ctx, k.log, "kubelet", func(ctx context.Context) error { f(ctx); return nil })
+		}
 	}
 	run(k.node.Run)
 	run(k.pods.Run)
@@ -319,19 +348,39 @@ func (k *Kubelet) Run(ctx context.Context) error {
 	run(forever(k.rotator.Run))
 	run(forever(k.eviction.Run))
 	run(forever(k.gc.Run))
-	wg.Wait()
-	k.objects.Close()
-	err := k.cri.Close()
-	close(errs)
-	var all []error
-	for e := range errs {
-		all = append(all, e)
+	<-ctx.Done()
+	stopped := make(chan struct{})
+	go func() {
+		wg.Wait()
+		k.objects.Close()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+	case <-time.After(stopTimeout):
+		k.log.Warn("stopping with work in progress; the next start resumes it")
 	}
-	return errors.Join(append(all, err)...)
+	var all []error
+	for len(errs) > 0 {
+		all = append(all, <-errs)
+	}
+	return errors.Join(append(all, k.cri.Close())...)
+}
+
+// stopTimeout limits the wait for work that cannot be canceled, such as deleting a large volume.
+const stopTimeout = 3 * time.Second
+
+// restrict narrows a directory's mode to at most 0750.
+func restrict(dir string) error {
+	fi, err := os.Stat(dir)
+	if err != nil || fi.Mode()&0o027 == 0 {
+		return err
+	}
+	return os.Chmod(dir, fi.Mode()&^0o027)
 }
 
 // criNode gathers what CRI configurations need to know of the node.
-func (k *Kubelet) criNode(memory int64) func() *criconfig.Node {
+func (k *Kubelet) criNode(memory int64, cgroupV2 bool) func() *criconfig.Node {
 	sizes := hugePageSizes()
 	return func() *criconfig.Node {
 		rro := false
@@ -341,7 +390,7 @@ func (k *Kubelet) criNode(memory int64) func() *criconfig.Node {
 		return &criconfig.Node{
 			PodLogsDir: k.cfg.PodLogsDir, SeccompDir: filepath.Join(k.cfg.RootDir, "seccomp"), CgroupParent: k.cfg.CgroupRoot,
 			ClusterDNS: k.cfg.ClusterDNS, ClusterDomain: k.cfg.ClusterDomain, HostDNS: k.hostDNS(), MemoryCapacity: memory,
-			HugePageSizes: sizes, CPUQuota: true, RecursiveReadOnly: rro,
+			HugePageSizes: sizes, CPUQuota: true, RecursiveReadOnly: rro, SeccompDefault: k.cfg.SeccompDefault, CgroupV2: cgroupV2,
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -72,7 +73,14 @@ const (
 )
 
 // eachRuntime runs a test on a machine of each kind of runtime.
-func eachRuntime(t *testing.T, f func(*machine)) {
+func eachRuntime(t *testing.T, f func(*machine)) { forRuntimes(t, false, f) }
+
+// eachRuntimeConcurrently suits tests that mostly wait. It is not limited by -parallel.
+func eachRuntimeConcurrently(t *testing.T, f func(*machine)) { forRuntimes(t, true, f) }
+
+func forRuntimes(t *testing.T, concurrent bool, f func(*machine)) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	for _, k := range []struct {
 		name string
 		make func(*machine) criRuntime
@@ -81,7 +89,7 @@ func eachRuntime(t *testing.T, f func(*machine)) {
 		{"containerd-1.6", func(m *machine) criRuntime { return newContainerd(m, "/usr/bin") }},
 		{"containerd-2", func(m *machine) criRuntime { return newContainerd(m, twins()) }},
 	} {
-		t.Run(k.name, func(t *testing.T) {
+		test := func(t *testing.T) {
 			if !isolated(t) {
 				return
 			}
@@ -93,7 +101,12 @@ func eachRuntime(t *testing.T, f func(*machine)) {
 				t.Fatal(err)
 			}
 			f(m)
-		})
+		}
+		if concurrent {
+			wg.Go(func() { t.Run(k.name, test) })
+		} else {
+			t.Run(k.name, test)
+		}
 	}
 }
 

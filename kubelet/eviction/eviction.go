@@ -6,17 +6,15 @@
 package eviction
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sort"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,6 +24,8 @@ import (
 	"k8s.io/client-go/tools/record"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 
+	"github.com/skiff-k8s/skiff/api/podfit"
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/node"
 	"github.com/skiff-k8s/skiff/kubelet/pods"
 )
@@ -39,6 +39,9 @@ const (
 	// pressure is reported for that long after it was seen last.
 	calm = 5 * time.Minute
 )
+
+// component labels the panics of this package.
+const component = "kubelet-eviction"
 
 // Pods is what the manager needs of the pod manager.
 type Pods interface {
@@ -64,6 +67,16 @@ type Config struct {
 	Recorder record.EventRecorder
 	Node     *corev1.ObjectReference
 	Logger   *slog.Logger
+
+	// PodLogsDir and WritableLayers (by running container) count towards storage limits if set.
+	PodLogsDir     string
+	WritableLayers func(context.Context, types.UID) (map[string]uint64, error)
+	// ImageFs measures the image file system, for the imagefs signals.
+	ImageFs func(context.Context) (*statsapi.FsStats, error)
+	// Hard thresholds; nil: the defaults.
+	Hard Thresholds
+	// TransitionPeriod is how long pressure is reported after it was last seen; 0: 5 minutes.
+	TransitionPeriod time.Duration
 }
 
 // Manager watches the node's resources.
@@ -72,10 +85,16 @@ type Manager struct {
 
 	mu   sync.Mutex
 	seen map[corev1.NodeConditionType]time.Time
+	// current are the signals of the latest observation.
+	current []signal
 }
 
 // New makes a manager; Run runs it.
 func New(cfg Config) *Manager {
+	if cfg.Hard == nil {
+		cfg.Hard = defaultThresholds()
+	}
+	cfg.TransitionPeriod = cmp.Or(cfg.TransitionPeriod, calm)
 	return &Manager{cfg: cfg, seen: map[corev1.NodeConditionType]time.Time{}}
 }
 
@@ -85,35 +104,66 @@ func (m *Manager) Pressure() node.Pressure {
 	defer m.mu.Unlock()
 	recent := func(t corev1.NodeConditionType) bool {
 		at, ok := m.seen[t]
-		return ok && time.Since(at) < calm
+		return ok && time.Since(at) < m.cfg.TransitionPeriod || still(m.current, signal{condition: t})
 	}
 	return node.Pressure{Memory: recent(corev1.NodeMemoryPressure), Disk: recent(corev1.NodeDiskPressure), PID: recent(corev1.NodePIDPressure)}
 }
 
 // Run looks every 10 s until the context ends.
 func (m *Manager) Run(ctx context.Context) {
-	t := time.NewTicker(every)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-			m.look(ctx)
+	// Separate loops, so that measuring a huge volume cannot delay the response to node pressure.
+	var wg sync.WaitGroup
+	for _, check := range []func(context.Context){m.look, m.enforceLimits} {
+		wg.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(every):
+					_ = panics.Call(m.cfg.Logger, component, func() error { check(ctx); return nil })
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// Resume continues from the pressure conditions that the previous kubelet reported, so that a
+// restart does not clear them.
+func (m *Manager) Resume(n *corev1.Node) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, c := range n.Status.Conditions {
+		if c.Status == corev1.ConditionTrue && c.LastHeartbeatTime.After(m.seen[c.Type]) {
+			m.seen[c.Type] = c.LastHeartbeatTime.Time
+			m.current = append(m.current, signal{condition: c.Type}) // until the first observation
 		}
 	}
 }
 
+// observe returns the signals that are below their thresholds now, and records them.
+func (m *Manager) observe(ctx context.Context) []signal {
+	var imageFs *statsapi.FsStats
+	if m.cfg.ImageFs != nil && m.cfg.Hard.watchImageFs() {
+		var err error
+		if imageFs, err = m.cfg.ImageFs(ctx); err != nil && ctx.Err() == nil {
+			m.cfg.Logger.Warn("read stats for eviction", "error", err)
+		}
+	}
+	signals := m.cfg.Hard.crossed(m.cfg.Stats.Node(), imageFs, pidUse())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.current = signals
+	for _, sig := range signals {
+		m.seen[sig.condition] = time.Now()
+	}
+	return signals
+}
+
 func (m *Manager) look(ctx context.Context) {
 	active := m.active()
-	m.evictOverLimit(active)
 	before := m.Pressure()
-	signals := pressing(m.cfg.Stats.Node(), pidUse())
-	for _, sig := range signals {
-		m.mu.Lock()
-		m.seen[sig.condition] = time.Now()
-		m.mu.Unlock()
-	}
+	signals := m.observe(ctx)
 	if m.Pressure() != before && m.cfg.Changed != nil {
 		m.cfg.Changed()
 	}
@@ -129,7 +179,7 @@ func (m *Manager) look(ctx context.Context) {
 		if err := m.cfg.FreeImages(ctx); err != nil {
 			m.cfg.Logger.Warn("free images", "error", err)
 		}
-		if !still(pressing(m.cfg.Stats.Node(), pidUse()), sig) {
+		if !still(m.observe(ctx), sig) {
 			return
 		}
 	}
@@ -141,7 +191,7 @@ func (m *Manager) look(ctx context.Context) {
 	used := usage(s, sig.resource)
 	if sig.resource == corev1.ResourceEphemeralStorage {
 		for _, p := range active {
-			used[p.UID] += m.diskUse(p)
+			used[p.UID] += m.measureFiles(p).total
 		}
 	}
 	for _, p := range rank(active, used, sig.resource) {
@@ -153,7 +203,11 @@ func (m *Manager) look(ctx context.Context) {
 			req := c.Resources.Requests[sig.resource]
 			msg += fmt.Sprintf("Container %s was using %s, request is %s, has larger consumption of %s. ", c.Name, resource.NewQuantity(int64(used[p.UID]), resource.BinarySI).String(), req.String(), sig.resource)
 		}
-		if m.evict(p, msg, int64p(0)) {
+		disruption := &corev1.PodCondition{
+			Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue, Reason: corev1.PodReasonTerminationByKubelet, Message: msg,
+			ObservedGeneration: p.Generation, LastTransitionTime: metav1.NewTime(time.Now().Truncate(time.Second)),
+		}
+		if m.evict(p, msg, 0, disruption) {
 			return // one at a time: see what it brings
 		}
 	}
@@ -163,102 +217,20 @@ func (m *Manager) look(ctx context.Context) {
 func (m *Manager) active() []*corev1.Pod {
 	var out []*corev1.Pod
 	for _, p := range m.cfg.Pods.Pods() {
-		if p.DeletionTimestamp == nil && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed {
+		if p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed {
 			out = append(out, p)
 		}
 	}
 	return out
 }
 
-func (m *Manager) evict(p *corev1.Pod, msg string, grace *int64) bool {
+func (m *Manager) evict(p *corev1.Pod, msg string, grace int64, condition *corev1.PodCondition) bool {
 	if m.cfg.Recorder != nil {
 		m.cfg.Recorder.Event(&corev1.ObjectReference{Kind: "Pod", APIVersion: "v1", Namespace: p.Namespace, Name: p.Name, UID: p.UID}, corev1.EventTypeWarning, "Evicted", msg)
 	}
 	m.cfg.Logger.Warn("evicting pod", "pod", p.Namespace+"/"+p.Name, "message", msg)
-	return m.cfg.Pods.Evict(p.UID, pods.Eviction{Reason: "Evicted", Message: msg, Grace: grace, Reclaim: true, Condition: &corev1.PodCondition{
-		Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue, Reason: corev1.PodReasonTerminationByKubelet, Message: msg,
-		ObservedGeneration: p.Generation, LastTransitionTime: metav1.NewTime(time.Now().Truncate(time.Second)),
-	}})
+	return m.cfg.Pods.Evict(p.UID, pods.Eviction{Reason: "Evicted", Message: msg, Grace: &grace, Reclaim: true, Condition: condition})
 }
-
-// evictOverLimit ends pods whose volumes or files exceed their own limits.
-func (m *Manager) evictOverLimit(active []*corev1.Pod) {
-	for _, p := range active {
-		if !limitsDisk(p) {
-			continue
-		}
-		if msg := overLimit(p, func(volume string) uint64 {
-			return treeSize(filepath.Join(m.cfg.PodDir(p.UID), "volumes", "kubernetes.io~empty-dir", volume))
-		}); msg != "" {
-			m.evict(p, msg, int64p(1))
-		}
-	}
-}
-
-func limitsDisk(p *corev1.Pod) bool {
-	for i := range p.Spec.Volumes {
-		if v := p.Spec.Volumes[i].EmptyDir; v != nil && v.SizeLimit != nil && !v.SizeLimit.IsZero() {
-			return true
-		}
-	}
-	for i := range p.Spec.Containers {
-		if _, ok := p.Spec.Containers[i].Resources.Limits[corev1.ResourceEphemeralStorage]; ok {
-			return true
-		}
-	}
-	return false
-}
-
-// overLimit says which limit a pod exceeds; "": none.
-func overLimit(p *corev1.Pod, size func(volume string) uint64) string {
-	total := uint64(0)
-	for i := range p.Spec.Volumes {
-		v := &p.Spec.Volumes[i]
-		if v.EmptyDir == nil {
-			continue
-		}
-		used := size(v.Name)
-		if v.EmptyDir.Medium == corev1.StorageMediumDefault {
-			total += used
-		}
-		if l := v.EmptyDir.SizeLimit; l != nil && l.Sign() > 0 && used > uint64(l.Value()) {
-			return fmt.Sprintf("Usage of EmptyDir volume %q exceeds the limit %q. ", v.Name, l.String())
-		}
-	}
-	limit, all := resource.Quantity{}, len(p.Spec.Containers) > 0
-	for i := range p.Spec.Containers {
-		q, ok := p.Spec.Containers[i].Resources.Limits[corev1.ResourceEphemeralStorage]
-		all = all && ok
-		limit.Add(q)
-	}
-	if all && total > uint64(limit.Value()) {
-		return fmt.Sprintf("Pod ephemeral local storage usage exceeds the total limit of containers %s. ", limit.String())
-	}
-	return ""
-}
-
-func (m *Manager) diskUse(p *corev1.Pod) uint64 {
-	return treeSize(filepath.Join(m.cfg.PodDir(p.UID), "volumes", "kubernetes.io~empty-dir"))
-}
-
-// treeSize is the disk space of a tree.
-func treeSize(root string) uint64 {
-	total := uint64(0)
-	_ = filepath.WalkDir(root, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return nil // vanished meanwhile
-		}
-		if fi, err := d.Info(); err == nil && !d.IsDir() {
-			if st, ok := fi.Sys().(*syscall.Stat_t); ok {
-				total += uint64(st.Blocks) * 512
-			}
-		}
-		return nil
-	})
-	return total
-}
-
-func int64p(n int64) *int64 { return &n }
 
 func critical(p *corev1.Pod) bool {
 	if s := p.Annotations["kubernetes.io/config.source"]; s != "" && s != "api" {
@@ -272,25 +244,6 @@ type signal struct {
 	condition            corev1.NodeConditionType
 	resource             corev1.ResourceName
 	available, threshold resource.Quantity
-}
-
-func pressing(n statsapi.NodeStats, pids [2]uint64) []signal {
-	var out []signal
-	q := func(n uint64) resource.Quantity { return *resource.NewQuantity(int64(n), resource.BinarySI) }
-	if mem := n.Memory; mem != nil && mem.AvailableBytes != nil && *mem.AvailableBytes < minMemory {
-		out = append(out, signal{corev1.NodeMemoryPressure, corev1.ResourceMemory, q(*mem.AvailableBytes), q(minMemory)})
-	}
-	if f := n.Fs; f != nil && f.CapacityBytes != nil && f.AvailableBytes != nil {
-		if min := *f.CapacityBytes * minDiskPercent / 100; *f.AvailableBytes < min {
-			out = append(out, signal{corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, q(*f.AvailableBytes), q(min)})
-		} else if f.Inodes != nil && f.InodesFree != nil && *f.Inodes > 0 && *f.InodesFree < *f.Inodes*minInodePercent/100 {
-			out = append(out, signal{corev1.NodeDiskPressure, corev1.ResourceEphemeralStorage, q(*f.InodesFree), q(*f.Inodes * minInodePercent / 100)})
-		}
-	}
-	if used, most := pids[0], pids[1]; most > 0 && used > most-most/100 {
-		out = append(out, signal{corev1.NodePIDPressure, "pids", q(most - used), q(most / 100)})
-	}
-	return out
 }
 
 func still(list []signal, s signal) bool {
@@ -347,12 +300,8 @@ func usage(s *statsapi.Summary, res corev1.ResourceName) map[types.UID]uint64 {
 // priority, then the most above the request.
 func rank(list []*corev1.Pod, used map[types.UID]uint64, res corev1.ResourceName) []*corev1.Pod {
 	over := func(p *corev1.Pod) int64 {
-		var req int64
-		for i := range p.Spec.Containers {
-			q := p.Spec.Containers[i].Resources.Requests[res]
-			req += q.Value()
-		}
-		return int64(used[p.UID]) - req
+		req := podfit.Requests(p)[res]
+		return int64(used[p.UID]) - req.Value()
 	}
 	prio := func(p *corev1.Pod) int32 {
 		if p.Spec.Priority == nil {

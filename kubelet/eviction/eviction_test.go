@@ -3,8 +3,6 @@ package eviction
 import (
 	"context"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
-	"k8s.io/utils/ptr"
 
 	"github.com/skiff-k8s/skiff/kubelet/pods"
 )
@@ -74,40 +71,5 @@ func TestMemoryPressure(t *testing.T) {
 	}
 	if !m.Pressure().Memory || m.Pressure().Disk || told != 1 {
 		t.Errorf("pressure %+v, told %d times", m.Pressure(), told)
-	}
-}
-
-func TestOverLimit(t *testing.T) {
-	p := pod("a", 0, "")
-	p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: ptr.To(resource.MustParse("1Mi"))}}}}
-	if msg := overLimit(p, func(string) uint64 { return 1 << 20 }); msg != "" {
-		t.Errorf("at the limit: %s", msg)
-	}
-	if msg := overLimit(p, func(string) uint64 { return 1<<20 + 1 }); msg != `Usage of EmptyDir volume "v" exceeds the limit "1Mi". ` {
-		t.Errorf("over the limit: %s", msg)
-	}
-	p.Spec.Volumes[0].EmptyDir.SizeLimit = nil
-	p.Spec.Containers[0].Resources.Limits = corev1.ResourceList{corev1.ResourceEphemeralStorage: resource.MustParse("1Mi")}
-	if msg := overLimit(p, func(string) uint64 { return 2 << 20 }); !strings.HasPrefix(msg, "Pod ephemeral local storage usage exceeds the total limit of containers 1Mi") {
-		t.Errorf("over the containers' limit: %s", msg)
-	}
-}
-
-func TestEmptyDirIsMeasured(t *testing.T) {
-	dir := t.TempDir()
-	vol := filepath.Join(dir, "volumes", "kubernetes.io~empty-dir", "v")
-	if err := os.MkdirAll(vol, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(vol, "f"), make([]byte, 2<<20), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p := pod("a", 0, "")
-	p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: ptr.To(resource.MustParse("1Mi"))}}}}
-	w := &world{evicted: map[types.UID]pods.Eviction{}, pods: []*corev1.Pod{p}}
-	m := New(Config{Pods: w, Stats: w, PodDir: func(types.UID) string { return dir }, Logger: slog.New(slog.DiscardHandler)})
-	m.look(context.Background())
-	if len(w.evicted) != 1 {
-		t.Error("a volume above its limit was not noticed")
 	}
 }

@@ -83,8 +83,15 @@ func divide(machine corev1.ResourceList, n int64) corev1.ResourceList {
 	return out
 }
 
+func defaultEvictionReserve(capacity corev1.ResourceList) corev1.ResourceList {
+	return corev1.ResourceList{
+		corev1.ResourceMemory:           *resource.NewQuantity(evictionMemory, resource.BinarySI),
+		corev1.ResourceEphemeralStorage: *resource.NewQuantity(capacity.StorageEphemeral().Value()*evictionDiskPercent/100, resource.BinarySI),
+	}
+}
+
 // allocatable is the capacity without what is reserved and what must stay free.
-func allocatable(capacity, reserved corev1.ResourceList) corev1.ResourceList {
+func allocatable(capacity, reserved, eviction corev1.ResourceList) corev1.ResourceList {
 	out := capacity.DeepCopy()
 	take := func(name corev1.ResourceName, q resource.Quantity) {
 		v, ok := out[name]
@@ -99,15 +106,15 @@ func allocatable(capacity, reserved corev1.ResourceList) corev1.ResourceList {
 	for name, q := range reserved {
 		take(name, q)
 	}
-	take(corev1.ResourceMemory, *resource.NewQuantity(evictionMemory, resource.BinarySI))
+	for name, q := range eviction {
+		take(name, q)
+	}
 	// Huge pages are not there for anything else.
 	for name, q := range capacity {
 		if strings.HasPrefix(string(name), corev1.ResourceHugePagesPrefix) {
 			take(corev1.ResourceMemory, q)
 		}
 	}
-	disk := capacity[corev1.ResourceEphemeralStorage]
-	take(corev1.ResourceEphemeralStorage, *resource.NewQuantity(disk.Value()*evictionDiskPercent/100, resource.BinarySI))
 	return out
 }
 

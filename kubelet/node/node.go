@@ -21,6 +21,7 @@ import (
 	"k8s.io/component-helpers/apimachinery/lease"
 	"k8s.io/utils/clock"
 
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 	"github.com/skiff-k8s/skiff/kubelet/objects"
 )
@@ -69,6 +70,10 @@ type Config struct {
 	// Changed is called when the runtime's readiness changed.
 	Changed func()
 	Logger  *slog.Logger
+	// Registered, if set, receives the Node object before its status is first updated.
+	Registered func(*corev1.Node)
+	// EvictionReserve is the part of a capacity that eviction keeps free; nil: the default thresholds.
+	EvictionReserve func(capacity corev1.ResourceList) corev1.ResourceList
 }
 
 // Node is this node.
@@ -102,6 +107,9 @@ func New(cfg Config) (*Node, error) {
 	}
 	if cfg.HeartbeatClient == nil {
 		cfg.HeartbeatClient = cfg.Client
+	}
+	if cfg.EvictionReserve == nil {
+		cfg.EvictionReserve = defaultEvictionReserve
 	}
 	n := &Node{cfg: cfg, kick: make(chan struct{}, 1), look: make(chan struct{}, 1), ready: make(chan struct{}), runtimeErr: fmt.Errorf("container runtime status check may not have completed yet")}
 	var err error
@@ -139,7 +147,7 @@ func (n *Node) takeShare() {
 		return
 	}
 	n.share, n.capacity = share, divide(n.machine, share)
-	n.alloc = allocatable(n.capacity, n.cfg.Reserved)
+	n.alloc = allocatable(n.capacity, n.cfg.Reserved, n.cfg.EvictionReserve(n.capacity))
 }
 
 // Object is the node as last seen in the API; nil before it was.
@@ -191,12 +199,16 @@ func (n *Node) Kick() {
 func (n *Node) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	run := func(f func(context.Context)) {
-		wg.Add(1)
-		go func() { defer wg.Done(); f(ctx) }()
+		wg.Go(func() {
+			_ = panics.Restart(ctx, n.cfg.Logger, "kubelet-node", func(ctx context.Context) error { f(ctx); return nil })
+		})
 	}
 	run(n.watchRuntime)
 	if n.cfg.Client != nil {
 		if n.register(ctx) {
+			if n.cfg.Registered != nil {
+				n.cfg.Registered(n.Object())
+			}
 			run(n.follow)
 			run(n.report)
 			run(n.renewLease)

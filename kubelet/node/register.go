@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/skiff-k8s/skiff/internal/panics"
 	"github.com/skiff-k8s/skiff/kubelet/cri"
 )
 
@@ -19,7 +20,7 @@ import (
 // context ended first.
 func (n *Node) register(ctx context.Context) bool {
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 7*time.Second) {
-		err := n.tryRegister(ctx)
+		err := panics.Call(n.cfg.Logger, "kubelet-node", func() error { return n.tryRegister(ctx) })
 		if err == nil {
 			return true
 		}
@@ -38,6 +39,8 @@ func (n *Node) register(ctx context.Context) bool {
 }
 
 func (n *Node) tryRegister(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
 	api := n.cfg.Client.CoreV1().Nodes()
 	want := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: n.cfg.Name, Labels: defaultLabels(n.cfg.Hostname), Annotations: map[string]string{"volumes.kubernetes.io/controller-managed-attach-detach": "true"}},

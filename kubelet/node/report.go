@@ -14,8 +14,34 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 )
 
+// restartGrace is how long a restarted kubelet waits for the runtime and its network before it
+// reports a Ready node as NotReady.
+const restartGrace = 20 * time.Second
+
+// awaitRuntime delays the first report of a node that was Ready in this boot. Its pods are still
+// running, and a single NotReady makes the node lifecycle controller mark all of them unready.
+func (n *Node) awaitRuntime(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, restartGrace)
+	defer cancel()
+	for n.wouldLoseReady() {
+		select {
+		case <-n.kick:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (n *Node) wouldLoseReady() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	wasReady := isTrue(&n.object.Status) && n.object.Status.NodeInfo.BootID == n.info.BootID
+	return wasReady && (n.runtimeErr != nil || !n.conditions.Runtime || !n.conditions.Network)
+}
+
 // report writes the status.
 func (n *Node) report(ctx context.Context) {
+	n.awaitRuntime(ctx)
 	failures := 0
 	timer := time.NewTimer(0)
 	defer timer.Stop()

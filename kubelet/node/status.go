@@ -34,12 +34,7 @@ func (n *Node) status(ctx context.Context, old *corev1.NodeStatus) corev1.NodeSt
 	// Extended resources are not ours.
 	for k, v := range old.Capacity {
 		if _, mine := s.Capacity[k]; !mine {
-			s.Capacity[k] = v
-		}
-	}
-	for k, v := range old.Allocatable {
-		if _, mine := s.Allocatable[k]; !mine {
-			s.Allocatable[k] = v
+			s.Capacity[k], s.Allocatable[k] = v, v
 		}
 	}
 	s.Addresses = n.addresses(old.Addresses)
