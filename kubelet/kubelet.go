@@ -193,7 +193,7 @@ func New(cfg Config) (*Kubelet, error) {
 	case cfg.NodeName == "":
 		return nil, fmt.Errorf("kubelet: NodeName is empty: give the node a name")
 	case len(cfg.NodeIPs) == 0:
-		return nil, fmt.Errorf("kubelet: NodeIPs is empty: name the address at which the node is reached")
+		return nil, fmt.Errorf("kubelet: NodeIPs is empty: specify the node's IP address")
 	case cfg.CgroupDriver != "cgroupfs":
 		return nil, fmt.Errorf("kubelet: cgroup driver %q is not supported: use cgroupfs", cfg.CgroupDriver)
 	}
@@ -301,7 +301,7 @@ func (k *Kubelet) Run(ctx context.Context) error {
 			continue
 		}
 		if err := os.MkdirAll(d, 0o755); err != nil {
-			return fmt.Errorf("make the kubelet's directories: %w", err)
+			return fmt.Errorf("create the kubelet's directories: %w", err)
 		}
 	}
 	// Earlier releases left these open to all users of the host.
@@ -311,7 +311,7 @@ func (k *Kubelet) Run(ctx context.Context) error {
 		}
 	}
 	if err := k.pods.EnsureRoots(); err != nil {
-		return fmt.Errorf("make the control groups of pods: %w", err)
+		return fmt.Errorf("create the pod cgroups: %w", err)
 	}
 	if k.events != nil {
 		if k.cfg.Client != nil {

@@ -54,7 +54,7 @@ type Client struct {
 // New prepares a client; the runtime need not be up yet.
 func New(cfg Config) (*Client, error) {
 	if cfg.RuntimeEndpoint == "" {
-		return nil, fmt.Errorf("runtime endpoint is empty: name the CRI socket, for example unix:///run/containerd/containerd.sock")
+		return nil, fmt.Errorf("runtime endpoint is empty: specify the CRI socket, for example unix:///run/containerd/containerd.sock")
 	}
 	if cfg.ImageEndpoint == "" {
 		cfg.ImageEndpoint = cfg.RuntimeEndpoint

@@ -107,7 +107,7 @@ func (c *Client) Status(ctx context.Context) (Conditions, error) {
 		}
 	}
 	if out.SystemdCgroups {
-		out.Runtime, out.RuntimeReason = false, "reason:CgroupDriver message:the container runtime makes control groups by systemd, which this kubelet does not: have it use cgroupfs (containerd: SystemdCgroup = false)"
+		out.Runtime, out.RuntimeReason = false, "reason:CgroupDriver message:the container runtime uses the systemd cgroup driver, which this kubelet does not support: configure it to use cgroupfs (containerd: SystemdCgroup = false)"
 	}
 	if !seenRuntime {
 		out.RuntimeReason = "the runtime reports no RuntimeReady condition"

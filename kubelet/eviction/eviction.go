@@ -171,7 +171,7 @@ func (m *Manager) look(ctx context.Context) {
 		return
 	}
 	sig := signals[0]
-	m.cfg.Logger.Warn("the node runs out of a resource", "resource", sig.resource, "available", sig.available.String(), "threshold", sig.threshold.String())
+	m.cfg.Logger.Warn("the node is low on a resource", "resource", sig.resource, "available", sig.available.String(), "threshold", sig.threshold.String())
 	if m.cfg.Recorder != nil {
 		m.cfg.Recorder.Event(m.cfg.Node, corev1.EventTypeWarning, "EvictionThresholdMet", fmt.Sprintf("Attempting to reclaim %s", sig.resource))
 	}

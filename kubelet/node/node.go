@@ -264,7 +264,7 @@ func (n *Node) watchRuntime(ctx context.Context) {
 		n.mu.Unlock()
 		if cidr != "" {
 			if err := n.tellCIDR(ctx, cidr); err != nil {
-				n.cfg.Logger.Warn("tell the runtime the pods' network", "cidr", cidr, "error", err)
+				n.cfg.Logger.Warn("send the pod CIDR to the runtime", "cidr", cidr, "error", err)
 				settled = false
 			}
 		}

@@ -29,7 +29,7 @@ type DeadPolicy struct {
 // Check says what is wrong with a policy.
 func (p DeadPolicy) Check() error {
 	if p.PerContainer != nil && *p.PerContainer < 0 || p.Max < 0 || p.MinAge < 0 {
-		return fmt.Errorf("a number or age of ended containers to keep is negative")
+		return fmt.Errorf("the number and minimum age of exited containers to keep must not be negative")
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (m *Manager) limitDead(ctx context.Context, pods map[types.UID]*cri.Pod) {
 	}
 	for _, c := range surplus(pods, m.cfg.Dead.Max, func(c *cri.Container) bool { return time.Since(c.CreatedAt) >= m.cfg.Dead.MinAge }) {
 		if _, err := m.cfg.CRI.Runtime.RemoveContainer(ctx, &runtimeapi.RemoveContainerRequest{ContainerId: c.ID}); err != nil && !cri.NotFound(err) {
-			m.log.Warn("remove ended container", "container", c.Name, "error", err)
+			m.log.Warn("remove exited container", "container", c.Name, "error", err)
 		}
 	}
 }

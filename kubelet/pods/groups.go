@@ -72,7 +72,7 @@ func (m *Manager) handler(ctx context.Context, pod *corev1.Pod) (string, error) 
 		return "", nil
 	}
 	if m.cfg.Client == nil {
-		return "", fmt.Errorf("RuntimeClass %q: a kubelet without API server knows none", *pod.Spec.RuntimeClassName)
+		return "", fmt.Errorf("RuntimeClass %q: not available in a standalone kubelet", *pod.Spec.RuntimeClassName)
 	}
 	rc, err := m.cfg.Client.NodeV1().RuntimeClasses().Get(ctx, *pod.Spec.RuntimeClassName, metav1.GetOptions{})
 	if err != nil {

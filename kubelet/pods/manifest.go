@@ -34,7 +34,7 @@ type origin struct {
 // staticPods reads a manifest: a Pod or, from a URL, a PodList too.
 func staticPods(raw []byte, o origin) ([]*corev1.Pod, error) {
 	if documents(raw) > 1 {
-		return nil, errors.New("it holds several documents: give each pod a file of its own")
+		return nil, errors.New("the manifest contains several documents: use one file per pod")
 	}
 	js, err := yaml.YAMLToJSON(raw)
 	if err != nil {
@@ -65,7 +65,7 @@ func staticPods(raw []byte, o origin) ([]*corev1.Pod, error) {
 		}
 		return out, nil
 	}
-	return nil, fmt.Errorf("kind is %q of %q: it must be Pod of v1", meta.Kind, meta.APIVersion)
+	return nil, fmt.Errorf("kind is %q and apiVersion is %q: expected a v1 Pod", meta.Kind, meta.APIVersion)
 }
 
 // documents counts those of a YAML stream that say something.
@@ -135,7 +135,7 @@ func checkStatic(p *corev1.Pod) error {
 	for i := range p.Spec.Volumes {
 		v := &p.Spec.Volumes[i]
 		if v.Secret != nil || v.ConfigMap != nil || v.PersistentVolumeClaim != nil || v.Projected != nil && refersToAPI(v.Projected) {
-			return fmt.Errorf("spec.volumes[%d] %q: static pods cannot refer to objects of the API", i, v.Name)
+			return fmt.Errorf("spec.volumes[%d] %q: static pods cannot refer to API objects", i, v.Name)
 		}
 	}
 	seen := map[string]bool{}
@@ -151,11 +151,11 @@ func checkStatic(p *corev1.Pod) error {
 			case c.Image == "":
 				return fmt.Errorf("%s.image is missing", at)
 			case len(c.EnvFrom) > 0:
-				return fmt.Errorf("%s.envFrom: static pods cannot refer to objects of the API", at)
+				return fmt.Errorf("%s.envFrom: static pods cannot refer to API objects", at)
 			}
 			for j := range c.Env {
 				if f := c.Env[j].ValueFrom; f != nil && (f.SecretKeyRef != nil || f.ConfigMapKeyRef != nil) {
-					return fmt.Errorf("%s.env[%d]: static pods cannot refer to objects of the API", at, j)
+					return fmt.Errorf("%s.env[%d]: static pods cannot refer to API objects", at, j)
 				}
 			}
 			seen[c.Name] = true

@@ -32,7 +32,7 @@ func (m *Manager) supportsUsers(handler string) error {
 	if len(known) == 0 {
 		return fmt.Errorf("hostUsers: false: the container runtime does not support user namespaces")
 	}
-	return fmt.Errorf("hostUsers: false: the container runtime knows no handler %q", handler)
+	return fmt.Errorf("hostUsers: false: the container runtime has no handler %q", handler)
 }
 
 // supportsImageVolumes says why an image can't be mounted, or nil. CRI has no feature for it;

@@ -214,7 +214,7 @@ func (s *starter) ownMounts(c *corev1.Container, mounts []*runtimeapi.Mount) ([]
 		}
 		// Containers of any user write it.
 		if err := writeOpen(path, nil, 0o666); err != nil {
-			return nil, fmt.Errorf("make termination message file: %w", err)
+			return nil, fmt.Errorf("create termination message file: %w", err)
 		}
 		mounts = append(mounts, &runtimeapi.Mount{ContainerPath: p, HostPath: path})
 	}
@@ -233,7 +233,7 @@ func writeOpen(path string, raw []byte, mode os.FileMode) error {
 
 func makeDir(path string) error {
 	if err := os.MkdirAll(path, 0o750); err != nil {
-		return fmt.Errorf("make directory: %w", err)
+		return fmt.Errorf("create directory: %w", err)
 	}
 	return nil
 }

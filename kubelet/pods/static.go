@@ -104,7 +104,7 @@ func (m *Manager) syncMirrors(ctx context.Context) {
 	}
 	for _, p := range want {
 		if err := m.createMirror(ctx, p); err != nil && !apierrors.IsAlreadyExists(err) {
-			m.log.Warn("make mirror pod", "pod", p.Namespace+"/"+p.Name, "error", err)
+			m.log.Warn("create mirror pod", "pod", p.Namespace+"/"+p.Name, "error", err)
 		}
 	}
 }

@@ -186,13 +186,13 @@ func fetchManifest(ctx context.Context, client *http.Client, url string, header 
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxManifest+1))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("read the answer: %w", err)
+		return nil, fmt.Errorf("read the response: %w", err)
 	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("the server answers %s", resp.Status)
+		return nil, fmt.Errorf("the server returned %s", resp.Status)
 	case len(raw) == 0:
-		return nil, errors.New("the server answers nothing")
+		return nil, errors.New("the server returned an empty response")
 	case len(raw) > maxManifest:
-		return nil, fmt.Errorf("the answer is larger than %d bytes", maxManifest)
+		return nil, fmt.Errorf("the response is larger than %d bytes", maxManifest)
 	}
 	return staticPods(raw, origin{httpSource, url, node})
 }
@@ -234,7 +234,7 @@ func (m *Manager) replaceStatic(source string, f found) {
 	for _, p := range f.pods {
 		key := p.Namespace + "/" + p.Name
 		if uid, taken := names[key]; taken && uid != p.UID {
-			f.failed[key] = errors.New("another manifest has a pod of that name and namespace: one of them runs")
+			f.failed[key] = errors.New("another manifest defines a pod with the same name and namespace: only one of them runs")
 			continue
 		} else if taken {
 			continue // the same, twice

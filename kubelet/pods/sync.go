@@ -17,7 +17,7 @@ import (
 // sync brings a pod that should run a step nearer to it.
 func (w *worker) sync(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, st corev1.PodStatus) {
 	if e := w.m.admit(pod, rt); e != nil {
-		w.log.Info("pod refused", "reason", e.Reason, "message", e.Message)
+		w.log.Info("pod rejected", "reason", e.Reason, "message", e.Message)
 		w.m.podEvent(pod, corev1.EventTypeWarning, e.Reason, e.Message)
 		w.evict(*e)
 		return

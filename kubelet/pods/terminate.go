@@ -33,7 +33,7 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, st
 			}
 			if err := w.stopPod(ctx, pod, rt, override); err != nil {
 				if ctx.Err() == nil {
-					w.log.Warn("end pod", "error", err)
+					w.log.Warn("stop pod", "error", err)
 					w.retry()
 				}
 				return false
@@ -67,7 +67,7 @@ func (w *worker) terminate(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, st
 		// The node needs what the pod took: its writable layers and logs go as well.
 		if err := w.reclaim(ctx, pod, rt); err != nil {
 			if ctx.Err() == nil {
-				w.log.Warn("free what the evicted pod took", "error", err)
+				w.log.Warn("reclaim the evicted pod's storage", "error", err)
 				w.retry()
 			}
 			return false

@@ -109,12 +109,12 @@ func (m *Manager) userNamespace(ctx context.Context, pod *corev1.Pod) (*runtimea
 			return nil, err
 		}
 		if err := atomicfile.Write(path(pod.UID), raw, 0o600, atomicfile.Durable); err != nil {
-			return nil, fmt.Errorf("remember the pod's user ids: %w", err)
+			return nil, fmt.Errorf("save the pod's user ID mapping: %w", err)
 		}
 		t.ranges[first] = pod.UID
 		return usersFrom(first), nil
 	}
-	return nil, fmt.Errorf("all %d ranges of user ids are taken", idRanges)
+	return nil, fmt.Errorf("all %d user ID ranges are in use", idRanges)
 }
 
 func usersFrom(first uint32) *runtimeapi.UserNamespace {
@@ -129,7 +129,7 @@ func readUserNamespace(path string) (userNamespaceFile, error) {
 		return f, err
 	}
 	if err := json.Unmarshal(raw, &f); err != nil || len(f.UIDs) != 1 {
-		return f, fmt.Errorf("%s is not a record of user ids: %v", path, err)
+		return f, fmt.Errorf("%s is not a valid user ID mapping: %v", path, err)
 	}
 	return f, nil
 }
