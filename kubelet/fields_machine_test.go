@@ -1,7 +1,9 @@
 package kubelet
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"sigs.k8s.io/yaml"
 
+	"github.com/skiff-k8s/skiff/host/cgroup"
 	"github.com/skiff-k8s/skiff/kubelet/stats"
 )
 
@@ -58,7 +61,10 @@ func fieldCases(m *machine) map[string]fieldCase {
 
 func TestFieldsOnEachRuntime(t *testing.T) {
 	eachRuntimeConcurrently(t, func(m *machine) {
-		m.startKubelet()
+		m.startKubelet(func(c *Config) {
+			c.Capacity = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("3Gi")}
+			c.Reserved = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
+		})
 		m.pod("writer", func(p *corev1.Pod) {
 			p.Spec.Containers[0] = m.container("c", "busybox dd if=/dev/zero of=/big bs=1M count=3; sleep 100000")
 			p.Spec.Containers[0].Resources.Limits = corev1.ResourceList{corev1.ResourceEphemeralStorage: resource.MustParse("1Mi")}
@@ -86,10 +92,29 @@ func TestFieldsOnEachRuntime(t *testing.T) {
 		m.wait("is evicted for its writable layer", "writer", func(p *corev1.Pod) bool {
 			return p.Status.Reason == "Evicted" && strings.Contains(p.Status.Message, "limit of containers 1Mi")
 		})
+		if got := podsMemoryLimit(m); got != fmt.Sprintln(int64(2<<30)) {
+			m.Errorf("pods may use %q bytes, want the capacity without the reserved memory", got)
+		}
 		if f, err := stats.New(stats.Config{CRI: m.cri}).ImageFs(m.Context()); err != nil || f == nil || *f.CapacityBytes == 0 {
 			m.Errorf("image file system: %+v, %v", f, err)
 		}
 	})
+}
+
+func podsMemoryLimit(m *machine) string {
+	groups, err := cgroup.Open("/sys/fs/cgroup")
+	if err != nil {
+		m.Fatal(err)
+	}
+	file := "memory.limit_in_bytes"
+	if groups.V2() {
+		file = "memory.max"
+	}
+	raw, err := os.ReadFile(filepath.Join(groups.Path("memory", m.cgroup+"/kubepods"), file))
+	if err != nil {
+		m.Fatal(err)
+	}
+	return string(raw)
 }
 
 func containerMessage(p *corev1.Pod) string {

@@ -186,6 +186,17 @@ func (c *Config) setDefaults() {
 	}
 }
 
+// podsMemoryLimit keeps pods out of the machine's reserved memory; 0 if none is reserved.
+func (c *Config) podsMemoryLimit(capacity int64) int64 {
+	if c.Reserved.Memory().IsZero() {
+		return 0
+	}
+	if c.Share != nil {
+		capacity *= max(c.Share(), 1) // this node's share may grow while it runs
+	}
+	return max(capacity-c.Reserved.Memory().Value(), 0)
+}
+
 // New builds a kubelet and starts nothing.
 func New(cfg Config) (*Kubelet, error) {
 	cfg.setDefaults()
@@ -254,7 +265,7 @@ func New(cfg Config) (*Kubelet, error) {
 		CRINode: k.criNode(memory.Value(), groups != nil && groups.V2()), HostIPs: func() []string { return cfg.NodeIPs }, Node: k.node.Object, Allocatable: k.node.Allocatable,
 		NetworkReady: k.node.NetworkReady, Runtime: k.node.RuntimeConditions, RuntimeName: k.node.RuntimeName, Recorder: k.recorder,
 		PodLogsDir: cfg.PodLogsDir, ContainerLogsDir: cfg.ContainerLogsDir, ManifestDir: cfg.ManifestDir, ManifestURL: cfg.ManifestURL, ManifestURLHeader: cfg.ManifestURLHeader, Dead: cfg.DeadContainers, Logger: cfg.Logger,
-		AppArmor: apparmor.This().Check(),
+		AppArmor: apparmor.This().Check(), PodsMemoryLimit: cfg.podsMemoryLimit(memory.Value()),
 	}); err != nil {
 		return fail(err)
 	}

@@ -1,6 +1,7 @@
 package pods
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -33,6 +34,10 @@ func (m *Manager) EnsureRoots() error {
 		if err := m.cfg.Cgroups.Ensure(g.name, g.limits); err != nil {
 			return err
 		}
+	}
+	// cgroup v1 rejects a limit below the current usage, which must not keep the node from starting.
+	if err := m.cfg.Cgroups.Limit(root, cgroup.Limits{MemoryBytes: cmp.Or(m.cfg.PodsMemoryLimit, -1)}); err != nil {
+		m.log.Warn("set the memory limit of all pods", "error", err)
 	}
 	return nil
 }

@@ -48,6 +48,8 @@ type Config struct {
 	CgroupParent string
 	// PodPidsLimit: processes per pod; 0: no limit.
 	PodPidsLimit int64
+	// PodsMemoryLimit is the memory of all pods together, in bytes; 0: no limit.
+	PodsMemoryLimit int64
 	// CRINode are the node's current facts for CRI configurations.
 	CRINode func() *criconfig.Node
 	// HostIPs of the node, primary first.
