@@ -37,11 +37,16 @@ func TestEnvFiles(t *testing.T) {
 		"fifo":     {create: func(p string) error { return unix.Mkfifo(p, 0o600) }, failure: "not a regular file"},
 		"link":     {create: func(p string) error { return os.Symlink(outside, p) }, failure: "read env file"},
 	} {
-		volume := filepath.Join(h.dir, "kubelet/pods/uid-"+name, "volumes/kubernetes.io~empty-dir/v")
-		must(t, os.MkdirAll(volume, 0o750), tc.create(filepath.Join(volume, "env")))
 		h.create(podOf(t, name, fmt.Sprintf(`
 volumes: [{name: v, emptyDir: {}}]
-containers: [{name: %s, env: [{name: X, valueFrom: {fileKeyRef: {volumeName: v, path: env, key: KEY, optional: %v}}}]}]`, name, tc.optional)))
+initContainers: [{name: init-%[1]s, image: "img:1", imagePullPolicy: Never, volumeMounts: [{name: v, mountPath: /v}]}]
+containers: [{name: %[1]s, env: [{name: X, valueFrom: {fileKeyRef: {volumeName: v, path: env, key: KEY, optional: %[2]v}}}]}]`, name, tc.optional)))
+		h.waitPod(name, "its init container", func(p *corev1.Pod) bool {
+			return len(p.Status.InitContainerStatuses) > 0 && p.Status.InitContainerStatuses[0].State.Running != nil
+		})
+		writer := h.rt.Containers("init-" + name)[0]
+		must(t, tc.create(filepath.Join(writer.Config.Mounts[0].HostPath, "env")))
+		h.rt.Exit(writer, 0, "")
 		if tc.failure != "" {
 			h.waitPod(name, tc.failure, waitsWith(tc.failure))
 			continue
