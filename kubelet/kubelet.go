@@ -254,7 +254,7 @@ func New(cfg Config) (*Kubelet, error) {
 	memory := k.node.Capacity()[corev1.ResourceMemory]
 	k.puller = images.New(images.Config{CRI: k.cri, RootDir: cfg.RootDir, MaxParallel: cfg.MaxParallelPulls, Logger: cfg.Logger})
 	vols := volumes.New(volumes.Config{
-		RootDir: cfg.RootDir, Mounts: cfg.Mounts, Objects: k.objects, Client: cfg.Client, Logger: cfg.Logger,
+		RootDir: cfg.RootDir, Mounts: cfg.Mounts, Runtime: k.cri.Runtime, Objects: k.objects, Client: cfg.Client, Logger: cfg.Logger,
 		Downward: func() environ.Downward {
 			return environ.Downward{HostIPs: cfg.NodeIPs, Allocatable: k.node.Allocatable()}
 		},

@@ -108,9 +108,6 @@ func New(cfg Config) (*Node, error) {
 	if cfg.HeartbeatClient == nil {
 		cfg.HeartbeatClient = cfg.Client
 	}
-	if cfg.EvictionReserve == nil {
-		cfg.EvictionReserve = defaultEvictionReserve
-	}
 	n := &Node{cfg: cfg, kick: make(chan struct{}, 1), look: make(chan struct{}, 1), ready: make(chan struct{}), runtimeErr: fmt.Errorf("container runtime status check may not have completed yet")}
 	var err error
 	if n.machine, err = capacity(cfg); err != nil {
@@ -147,7 +144,11 @@ func (n *Node) takeShare() {
 		return
 	}
 	n.share, n.capacity = share, divide(n.machine, share)
-	n.alloc = allocatable(n.capacity, n.cfg.Reserved, n.cfg.EvictionReserve(n.capacity))
+	reserve := n.cfg.EvictionReserve
+	if reserve == nil {
+		reserve = defaultEvictionReserve
+	}
+	n.alloc = allocatable(n.capacity, n.cfg.Reserved, reserve(n.capacity))
 }
 
 // Object is the node as last seen in the API; nil before it was.
