@@ -93,6 +93,13 @@ func fromProcess(cfg Config) error {
 	attr.Cloneflags = flags
 	cmd := exec.Command(cfg.Pause, "pause")
 	cmd.Env, cmd.Dir, cmd.SysProcAttr = []string{}, "/", attr
+	if cfg.PID {
+		root, err := confine(cmd, cfg)
+		if err != nil {
+			return fmt.Errorf("prepare the pod's init process: %w", err)
+		}
+		defer root.Close()
+	}
 	// It ends with this pipe unless it is told that its record is on disk.
 	wait, confirm, err := os.Pipe()
 	if err != nil {
