@@ -102,6 +102,17 @@ func TestContainerBoundaries(t *testing.T) {
 			t.Errorf("these succeeded: %q", out)
 		}
 	})
+	run("an exit is reported when its record cannot be written", func(t *testing.T) {
+		sb, cfg := h.sandbox(nil)
+		id := h.create(sb, cfg, img, func(c *runtimeapi.ContainerConfig) { c.Command = []string{"sleep", "1000"} })
+		h.start(id)
+		record := filepath.Join(h.dir, "containers", id, "container.json")
+		noErrors(t, os.Remove(record), os.Mkdir(record, 0o700))
+		_, err := h.Runtime.StopContainer(t.Context(), &runtimeapi.StopContainerRequest{ContainerId: id})
+		if st := h.status(id); err != nil || st.GetExitCode() != 137 {
+			t.Errorf("%v, %v", st, err)
+		}
+	})
 	run("usage includes image volumes", func(t *testing.T) {
 		_, st := h.run(img, nil, "sh", "-c", "for f in /big /data/big; do head -c 1048576 /dev/urandom >$f; done")
 		stats, err := h.Runtime.ContainerStats(t.Context(), &runtimeapi.ContainerStatsRequest{ContainerId: st.GetId()})

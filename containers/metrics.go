@@ -286,14 +286,21 @@ func (r *Runtime) read(c *containerState) *reading {
 // openFilesOf counts a process' descriptors; one that is gone has none.
 func openFilesOf(pid int) (descriptors, sockets uint64) {
 	dir := filepath.Join("/proc", strconv.Itoa(pid), "fd")
-	entries, err := os.ReadDir(dir)
+	f, err := os.Open(dir)
 	if err != nil {
 		return 0, 0
 	}
-	for _, e := range entries {
-		if to, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil && strings.HasPrefix(to, "socket:") {
-			sockets++
+	defer f.Close()
+	for {
+		names, err := f.Readdirnames(256) // a process can have a million
+		for _, name := range names {
+			descriptors++
+			if to, err := os.Readlink(filepath.Join(dir, name)); err == nil && strings.HasPrefix(to, "socket:") {
+				sockets++
+			}
+		}
+		if err != nil {
+			return descriptors, sockets
 		}
 	}
-	return uint64(len(entries)), sockets
 }

@@ -149,6 +149,13 @@ func (r *Runtime) updateContainer(c *containerState, change func(*containerRecor
 	next := c.rec
 	change(&next)
 	if err := record.Save(filepath.Join(r.containerDir(next.ID), "container.json"), next, false); err != nil {
+		if next.State == runtimeapi.ContainerState_CONTAINER_EXITED {
+			// On a full disk the exit must still be reported, or the container is never
+			// removed. After a restart, adoption finds the exit again.
+			r.log.Error("cannot record container exit", "container", next.ID, "err", err)
+			c.rec = next
+			return nil
+		}
 		return err
 	}
 	c.rec = next
