@@ -229,3 +229,10 @@ func TestRestartRepairsPodDirectories(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestDownwardAPIDefaultsToPodLimits(t *testing.T) {
+	pod := podWith(t, "downwardAPI: {items: [{path: f, resourceFieldRef: {containerName: c, resource: limits.cpu}}]}", "", "resources: {limits: {cpu: 3}}")
+	if got := read(t, setUp(t, manager(t, &mount.Twin{}, nil, nil, nil), pod)+"/f"); got != "3" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -82,19 +82,16 @@ func subPath(vm *corev1.VolumeMount, env []environ.Var) (string, error) {
 	if vm.SubPathExpr != "" {
 		lookup := environ.Lookup(env)
 		var missing []string
-		expanded := 0
-		sub = environ.Expand(vm.SubPathExpr, func(name string) (string, bool) {
+		var err error
+		sub, err = environ.ExpandLimited(vm.SubPathExpr, func(name string) (string, bool) {
 			v, ok := lookup(name)
 			if !ok || v == "" {
 				missing = append(missing, name)
 			}
-			if expanded += len(v); expanded > unix.PathMax {
-				return "", true
-			}
 			return v, true
-		})
-		if expanded > unix.PathMax {
-			return "", fmt.Errorf("subPathExpr of volumeMount %q expands to more than %d bytes", vm.Name, unix.PathMax)
+		}, unix.PathMax)
+		if err != nil {
+			return "", fmt.Errorf("subPathExpr of volumeMount %q: %w", vm.Name, err)
 		}
 		if len(missing) > 0 {
 			return "", fmt.Errorf("missing value for %s", strings.Join(missing, ", "))

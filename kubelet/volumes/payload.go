@@ -180,7 +180,7 @@ func (m *Manager) downward(pod *corev1.Pod, files map[string]File, items []corev
 			if c == nil {
 				return fmt.Errorf("resourceFieldRef names container %q, which the pod does not have", it.ResourceFieldRef.ContainerName)
 			}
-			s, err = d.Resource(c, it.ResourceFieldRef)
+			s, err = d.ForPod(pod).Resource(c, it.ResourceFieldRef)
 		}
 		if err != nil {
 			return fmt.Errorf("item %s: %w", it.Path, err)
