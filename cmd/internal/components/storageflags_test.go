@@ -18,7 +18,7 @@ func TestStorageFlags(t *testing.T) {
 		"":                                   {err: "--etcd-servers is required"},
 		"--etcd-data-dir=/d":                 {compact: 5 * time.Minute},
 		"--etcd-data-dir=/d --event-ttl=0s":  {err: "--event-ttl"},
-		"--etcd-data-dir=/d --etcd-prefix=x": {err: "--etcd-servers, which is missing"},
+		"--etcd-data-dir=/d --etcd-prefix=x": {err: "require --etcd-servers"},
 		"--etcd-data-dir=/d --etcd-servers=http://a:1":                     {err: "mutually exclusive"},
 		"--etcd-servers=http://a:1,http://b:1":                             {external: "http://a:1", compact: 5 * time.Minute},
 		"--etcd-servers=http://a:1 --etcd-prefix=registry/":                {external: "http://a:1", compact: 5 * time.Minute},
