@@ -159,7 +159,7 @@ func New(c Config) (*Server, error) {
 	s := &Server{c: c, log: c.Logger, metrics: newMetrics(c.Clock),
 		serving: make(chan struct{}), unready: make(chan struct{}), stopping: make(chan struct{})}
 	s.resolver = &request.RequestInfoFactory{APIPrefixes: sets.NewString("api", "apis"), GrouplessAPIPrefixes: sets.NewString("api")}
-	kubelets := streams.New(streams.Config{TLS: c.KubeletTLS, Caches: c.Caches, Authorizer: c.Authorizer, Logger: c.Logger})
+	kubelets := streams.New(streams.Config{TLS: c.KubeletTLS, ServerAddress: c.ServerAddress, Caches: c.Caches, Authorizer: c.Authorizer, Logger: c.Logger})
 	s.registry = rest.NewRegistry(rest.Config{
 		Caches: c.Caches, Scheme: c.Scheme, Admission: c.Admission, Authorizer: c.Authorizer,
 		Endpoints: append(kubelets.Endpoints(), c.Endpoints...), Hooks: c.Hooks, Types: s.types,
