@@ -24,10 +24,10 @@ type client struct {
 }
 
 func (c *client) bind(flags *pflag.FlagSet, qps float32, burst int) {
-	flags.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig file of the component's user")
+	flags.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig file for connecting to the API server")
 	flags.StringVar(&c.contentType, "kube-api-content-type", runtime.ContentTypeProtobuf, "content type of requests")
-	flags.Float32Var(&c.qps, "kube-api-qps", qps, "requests a second")
-	flags.IntVar(&c.burst, "kube-api-burst", burst, "requests at once")
+	flags.Float32Var(&c.qps, "kube-api-qps", qps, "API requests per second")
+	flags.IntVar(&c.burst, "kube-api-burst", burst, "burst limit for API requests")
 }
 
 func (c *client) bindMaster(flags *pflag.FlagSet) {
@@ -36,7 +36,7 @@ func (c *client) bindMaster(flags *pflag.FlagSet) {
 
 func (c *client) config() (*rest.Config, error) {
 	if c.kubeconfig == "" && c.master == "" {
-		return nil, fmt.Errorf("--kubeconfig is required: it says where the API server is")
+		return nil, fmt.Errorf("--kubeconfig is required to connect to the API server")
 	}
 	cfg, err := clientConfig("kubeconfig", c.kubeconfig, c.master)
 	if err != nil {
@@ -69,13 +69,13 @@ type election struct {
 }
 
 func (e *election) bind(flags *pflag.FlagSet, name string) {
-	flags.BoolVar(&e.on, "leader-elect", true, "work only while holding the Lease")
-	flags.StringVar(&e.lock, "leader-elect-resource-lock", "leases", "leases")
+	flags.BoolVar(&e.on, "leader-elect", true, "run only while holding the leader Lease")
+	flags.StringVar(&e.lock, "leader-elect-resource-lock", "leases", "lock type; only leases is supported")
 	flags.StringVar(&e.namespace, "leader-elect-resource-namespace", "kube-system", "namespace of the Lease")
 	flags.StringVar(&e.name, "leader-elect-resource-name", name, "name of the Lease")
-	flags.DurationVar(&e.lease, "leader-elect-lease-duration", 15*time.Second, "how long others wait for a leader that is silent")
-	flags.DurationVar(&e.renew, "leader-elect-renew-deadline", 10*time.Second, "how long a leader tries to renew before it gives up")
-	flags.DurationVar(&e.retry, "leader-elect-retry-period", 2*time.Second, "time between two tries")
+	flags.DurationVar(&e.lease, "leader-elect-lease-duration", 15*time.Second, "how long candidates wait before replacing an unresponsive leader")
+	flags.DurationVar(&e.renew, "leader-elect-renew-deadline", 10*time.Second, "how long the leader tries to renew its Lease before it steps down")
+	flags.DurationVar(&e.retry, "leader-elect-retry-period", 2*time.Second, "interval between attempts to acquire or renew the Lease")
 }
 
 func (e *election) config() (cluster.Election, error) {
@@ -83,7 +83,7 @@ func (e *election) config() (cluster.Election, error) {
 		return cluster.Election{}, err
 	}
 	if e.on && (e.lease <= e.renew || e.renew <= e.retry) {
-		return cluster.Election{}, fmt.Errorf("--leader-elect-lease-duration=%s must be longer than --leader-elect-renew-deadline=%s, and that longer than --leader-elect-retry-period=%s", e.lease, e.renew, e.retry)
+		return cluster.Election{}, fmt.Errorf("--leader-elect-lease-duration=%s must be longer than --leader-elect-renew-deadline=%s, which must be longer than --leader-elect-retry-period=%s", e.lease, e.renew, e.retry)
 	}
 	identity, err := cluster.ProcessIdentity()
 	if err != nil {
@@ -118,19 +118,19 @@ type delegated struct {
 
 func (d *delegated) bind(flags *pflag.FlagSet, port uint16) {
 	d.serving.bind(flags, port)
-	flags.StringVar(&d.authentication, "authentication-kubeconfig", "", "kubeconfig to review tokens with; none: no token is accepted")
-	flags.StringVar(&d.authorization, "authorization-kubeconfig", "", "kubeconfig to review access with; none: that of --authentication-kubeconfig")
-	flags.BoolVar(&d.skipLookup, "authentication-skip-lookup", false, "do not ask the API server for the CA of clients' certificates")
-	flags.BoolVar(&d.tolerate, "authentication-tolerate-lookup-failure", true, "serve although the API server does not tell the CA")
-	flags.StringVar(&d.clientCA, "client-ca-file", "", "CA of clients' certificates")
-	flags.BoolVar(&d.profiling, "profiling", true, "serve profiles of the process below /debug/pprof/ to who may read it")
-	flags.StringSliceVar(&d.public, "authorization-always-allow-paths", []string{"/healthz", "/readyz", "/livez"}, "paths that are for all")
+	flags.StringVar(&d.authentication, "authentication-kubeconfig", "", "kubeconfig for token reviews; without it tokens are rejected")
+	flags.StringVar(&d.authorization, "authorization-kubeconfig", "", "kubeconfig for access reviews (default: --authentication-kubeconfig)")
+	flags.BoolVar(&d.skipLookup, "authentication-skip-lookup", false, "do not fetch the client CA from the API server")
+	flags.BoolVar(&d.tolerate, "authentication-tolerate-lookup-failure", true, "serve even if the client CA cannot be fetched")
+	flags.StringVar(&d.clientCA, "client-ca-file", "", "CA certificates that verify client certificates")
+	flags.BoolVar(&d.profiling, "profiling", true, "serve profiles at /debug/pprof/ to authorized users")
+	flags.StringSliceVar(&d.public, "authorization-always-allow-paths", []string{"/healthz", "/readyz", "/livez"}, "paths that need no authorization")
 }
 
 // delegatedAccepted is what upstream's delegated ports have besides.
 var delegatedAccepted = append([]others{
-	{"each request to the port is reviewed anew", "authentication-token-webhook-cache-ttl authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl"},
-	{"no proxy names users to this port", "requestheader-client-ca-file requestheader-allowed-names requestheader-username-headers requestheader-uid-headers requestheader-group-headers requestheader-extra-headers-prefix"},
+	{"reviews are not cached", "authentication-token-webhook-cache-ttl authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl"},
+	{"this port does not support an authenticating proxy", "requestheader-client-ca-file requestheader-allowed-names requestheader-username-headers requestheader-uid-headers requestheader-group-headers requestheader-extra-headers-prefix"},
 }, servingAccepted...)
 
 func (d *delegated) config(name string) (cluster.ServeConfig, error) {
@@ -175,7 +175,7 @@ func hostname(override string) (string, error) {
 	}
 	name, err := os.Hostname()
 	if err != nil {
-		return "", fmt.Errorf("find the host's name: %w; give --hostname-override", err)
+		return "", fmt.Errorf("find the host's name: %w; set --hostname-override", err)
 	}
 	return name, nil
 }

@@ -29,20 +29,20 @@ type serving struct {
 
 func (s *serving) bind(flags *pflag.FlagSet, port uint16) {
 	flags.StringVar(&s.address, "bind-address", "0.0.0.0", "address to listen on")
-	flags.Uint16Var(&s.port, "secure-port", port, "port to serve HTTPS on; 0: none")
+	flags.Uint16Var(&s.port, "secure-port", port, "HTTPS port (0 disables it)")
 	s.bindTLS(flags)
 }
 
 func (s *serving) bindTLS(flags *pflag.FlagSet) {
-	flags.StringVar(&s.cert, "tls-cert-file", "", "serving certificate; none: one that the process signs itself")
-	flags.StringVar(&s.key, "tls-private-key-file", "", "its key")
-	flags.StringVar(&s.minVersion, "tls-min-version", "VersionTLS12", "lowest TLS version")
-	flags.StringSliceVar(&s.ciphers, "tls-cipher-suites", nil, "cipher suites of TLS 1.2; none: Go's")
+	flags.StringVar(&s.cert, "tls-cert-file", "", "serving certificate (default: self-signed)")
+	flags.StringVar(&s.key, "tls-private-key-file", "", "private key for --tls-cert-file")
+	flags.StringVar(&s.minVersion, "tls-min-version", "VersionTLS12", "minimum TLS version: VersionTLS12 or VersionTLS13")
+	flags.StringSliceVar(&s.ciphers, "tls-cipher-suites", nil, "TLS 1.2 cipher suites (default: Go's)")
 }
 
 // servingOthers is what upstream's secure ports have besides.
 var servingAccepted = []others{
-	{"a certificate that the process signs itself stays in memory", "cert-dir"},
+	{"a self-signed certificate is kept in memory", "cert-dir"},
 	{"HTTP/2 is served with the server's own limits", "http2-max-streams-per-connection"},
 	{"one process listens on the port", "permit-address-sharing? permit-port-sharing?"},
 }
@@ -56,7 +56,7 @@ var servingRefused = []others{
 func (s *serving) addrPort() (netip.AddrPort, error) {
 	a, err := netip.ParseAddr(s.address)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("--bind-address=%s is no IP address", s.address)
+		return netip.AddrPort{}, fmt.Errorf("--bind-address=%s is not a valid IP address", s.address)
 	}
 	if a == netip.IPv4Unspecified() {
 		a = netip.IPv6Unspecified() // of both families, as upstream listens
@@ -73,34 +73,42 @@ func (s *serving) config(self string, ips ...net.IP) (*tls.Config, error) {
 	if pair == nil {
 		c, k, err := cert.GenerateSelfSignedCertKey(self, ips, []string{"localhost"})
 		if err != nil {
-			return nil, fmt.Errorf("make a serving certificate: %w", err)
+			return nil, fmt.Errorf("create a serving certificate: %w", err)
 		}
 		p, err := tls.X509KeyPair(c, k)
 		if err != nil {
-			return nil, fmt.Errorf("make a serving certificate: %w", err)
+			return nil, fmt.Errorf("create a serving certificate: %w", err)
 		}
 		pair = &p
 	}
 	conf := &tls.Config{Certificates: []tls.Certificate{*pair}, ClientAuth: tls.RequestClientCert}
-	switch s.minVersion {
-	case "", "VersionTLS12":
-		conf.MinVersion = tls.VersionTLS12
-	case "VersionTLS13":
-		conf.MinVersion = tls.VersionTLS13
-	default:
-		return nil, oneOf("tls-min-version", s.minVersion, "VersionTLS12", "VersionTLS13")
+	if conf.MinVersion, err = tlsVersion(s.minVersion); err != nil {
+		return nil, err
 	}
 	conf.CipherSuites, err = cipherSuites(s.ciphers)
 	return conf, err
+}
+
+func tlsVersion(name string) (uint16, error) {
+	switch name {
+	case "", "VersionTLS12":
+		return tls.VersionTLS12, nil
+	case "VersionTLS13":
+		return tls.VersionTLS13, nil
+	}
+	return 0, oneOf("tls-min-version", name, "VersionTLS12", "VersionTLS13")
 }
 
 // cipherSuites are those of crypto/tls with these names; nil if none are named.
 func cipherSuites(names []string) ([]uint16, error) {
 	var out []uint16
 	for _, name := range names {
+		if strings.HasSuffix(name, "_POLY1305") { // the older spelling
+			name += "_SHA256"
+		}
 		i := slices.IndexFunc(tls.CipherSuites(), func(c *tls.CipherSuite) bool { return c.Name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("--tls-cipher-suites=%s: there is no such cipher suite, or it is insecure", name)
+			return nil, fmt.Errorf("--tls-cipher-suites=%s: unknown or insecure cipher suite", name)
 		}
 		out = append(out, tls.CipherSuites()[i].ID)
 	}
@@ -135,7 +143,7 @@ func authorities(name, file string) ([]byte, *x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, nil, fmt.Errorf("--%s: %s holds no PEM certificate", name, file)
+		return nil, nil, fmt.Errorf("--%s: %s contains no PEM certificate", name, file)
 	}
 	return text, pool, nil
 }
@@ -172,7 +180,7 @@ func prefixes(name string, list []string) ([]netip.Prefix, error) {
 	for _, s := range list {
 		p, err := netip.ParsePrefix(strings.TrimSpace(s))
 		if err != nil {
-			return nil, fmt.Errorf("--%s=%s is no CIDR such as 10.96.0.0/16", name, s)
+			return nil, fmt.Errorf("--%s=%s is not a valid CIDR such as 10.96.0.0/16", name, s)
 		}
 		out = append(out, p.Masked())
 	}
@@ -210,7 +218,7 @@ func tokenFile(name, file string) (map[string]user.Info, error) {
 	out := map[string]user.Info{}
 	for i, row := range rows {
 		if len(row) < 3 || row[0] == "" {
-			return nil, fmt.Errorf("--%s: %s, line %d: want token,user,uid and perhaps groups", name, file, i+1)
+			return nil, fmt.Errorf("--%s: %s, line %d: expected token,user,uid and optional groups", name, file, i+1)
 		}
 		u := &user.DefaultInfo{Name: row[1], UID: row[2]}
 		if len(row) > 3 && row[3] != "" {

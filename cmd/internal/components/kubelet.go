@@ -1,11 +1,13 @@
 package components
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,19 +51,25 @@ type kubeletFlags struct {
 	providerID, cloudProvider  string
 	anonymous, webhook         bool
 	authorization              string
-	profiling                  bool
+	server                     bool
+	oomScore                   int32
 
-	policies kubeletPolicies
+	policies  kubeletPolicies
+	hardening kubeletHardening
+	limits    kubeletLimits
+
+	fromFile    []string // flags whose value the file gave
+	ineffective []string // fields of the file that have no effect
 
 	registerTaints []corev1.Taint // of the file
 }
 
 func KubeletCommand() *cobra.Command {
 	return component{
-		name: "kubelet", short: "Run a kubelet alone, with upstream's flags, on a container runtime of its own",
+		name: "kubelet", short: "Run a standalone kubelet with upstream's flags",
 		accepted: kubeletAccepted, refused: kubeletRefused,
 		bind: func(flags *pflag.FlagSet) func(*cobra.Command, *slog.Logger) error {
-			f := kubeletFlags{profiling: true} // only a file says otherwise
+			f := kubeletFlags{}
 			f.bind(flags)
 			return func(cmd *cobra.Command, log *slog.Logger) error {
 				if f.file != "" {
@@ -73,6 +81,11 @@ func KubeletCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if flags.Changed("oom-score-adj") || slices.Contains(f.fromFile, "oom-score-adj") {
+					if err := os.WriteFile("/proc/self/oom_score_adj", fmt.Append(nil, f.oomScore), 0); err != nil {
+						log.Warn("cannot apply --oom-score-adj", "err", err)
+					}
+				}
 				return cluster.RunKubelet(cmd.Context(), c)
 			}
 		},
@@ -81,105 +94,95 @@ func KubeletCommand() *cobra.Command {
 
 func (f *kubeletFlags) bind(flags *pflag.FlagSet) {
 	f.client.bind(flags, 50, 100)
-	flags.StringVar(&f.file, "config", "", "KubeletConfiguration file; flags count for more than its settings")
-	flags.StringVar(&f.bootstrap, "bootstrap-kubeconfig", "", "kubeconfig to request a certificate with where that of --kubeconfig does not exist yet")
-	flags.StringVar(&f.hostname, "hostname-override", "", "name of the node; none: the host's")
-	flags.StringVar(&f.nodeIP, "node-ip", "", "addresses of the node, the primary one first; none: this host's")
-	flags.StringVar(&f.rootDir, "root-dir", "/var/lib/kubelet", "directory of volumes and the kubelet's own files")
-	flags.StringVar(&f.podLogs, "pod-logs-dir", "/var/log/pods", "directory of containers' logs (podLogsDir of the configuration)")
+	flags.StringVar(&f.file, "config", "", "KubeletConfiguration file; flags override its fields")
+	flags.StringVar(&f.bootstrap, "bootstrap-kubeconfig", "", "kubeconfig used to request a client certificate if --kubeconfig does not exist yet")
+	flags.StringVar(&f.hostname, "hostname-override", "", "node name (default: the host name)")
+	flags.StringVar(&f.nodeIP, "node-ip", "", "node IP addresses, primary first (default: this host's address)")
+	flags.StringVar(&f.rootDir, "root-dir", "/var/lib/kubelet", "directory for volumes and kubelet state")
+	flags.StringVar(&f.podLogs, "pod-logs-dir", "/var/log/pods", "directory for container logs")
 	flags.StringVar(&f.manifests, "pod-manifest-path", "", "directory or file of static pods")
-	flags.StringVar(&f.resolv, "resolv-conf", "/etc/resolv.conf", "resolver configuration that pods get; empty: none")
+	flags.StringVar(&f.resolv, "resolv-conf", "/etc/resolv.conf", "resolver configuration for pods; empty for none")
 	flags.StringVar(&f.runtime, "container-runtime-endpoint", "", "CRI socket, unix:///…")
-	flags.StringVar(&f.images, "image-service-endpoint", "", "CRI socket of images; none: --container-runtime-endpoint")
-	flags.StringVar(&f.address, "address", "0.0.0.0", "address to serve at")
-	flags.Int32Var(&f.port, "port", 10250, "port to serve at")
+	flags.StringVar(&f.images, "image-service-endpoint", "", "CRI image service socket (default: --container-runtime-endpoint)")
+	flags.StringVar(&f.address, "address", "0.0.0.0", "IP address to listen on")
+	flags.Int32Var(&f.port, "port", 10250, "HTTPS port")
 	f.serving.bindTLS(flags)
 	flags.StringVar(&f.certDir, "cert-dir", "/var/lib/kubelet/pki", "directory of certificates that the kubelet requests from the cluster")
-	flags.BoolVar(&f.rotate, "rotate-certificates", false, "the client certificate is renewed before it ends (rotateCertificates of the configuration)")
-	flags.BoolVar(&f.rotateServer, "rotate-server-certificates", false, "the serving certificate is the cluster's, requested and renewed (serverTLSBootstrap of the configuration)")
-	flags.StringVar(&f.clientCA, "client-ca-file", "", "CA of clients' certificates")
+	flags.BoolVar(&f.rotate, "rotate-certificates", false, "renew the client certificate before it expires")
+	flags.BoolVar(&f.rotateServer, "rotate-server-certificates", false, "request the serving certificate from the cluster and renew it (serverTLSBootstrap)")
+	flags.StringVar(&f.clientCA, "client-ca-file", "", "CA certificates that verify client certificates")
 	flags.StringVar(&f.healthzAddress, "healthz-bind-address", "127.0.0.1", "address of /healthz")
-	flags.Int32Var(&f.healthzPort, "healthz-port", 10248, "its port; 0: none")
-	flags.StringSliceVar(&f.dns, "cluster-dns", nil, "addresses of the cluster's DNS")
+	flags.Int32Var(&f.healthzPort, "healthz-port", 10248, "port for /healthz (0 disables it)")
+	flags.StringSliceVar(&f.dns, "cluster-dns", nil, "IP addresses of the cluster DNS servers")
 	flags.StringVar(&f.domain, "cluster-domain", "cluster.local", "domain of the cluster")
-	flags.StringVar(&f.cgroupRoot, "cgroup-root", "", "control group above those of pods")
-	flags.StringVar(&f.cgroupDriver, "cgroup-driver", "cgroupfs", "cgroupfs")
-	flags.Int32Var(&f.maxPods, "max-pods", 110, "most pods")
-	flags.Int64Var(&f.podPids, "pod-max-pids", -1, "most processes of a pod; -1: no limit")
+	flags.StringVar(&f.cgroupRoot, "cgroup-root", "", "parent cgroup of all pods")
+	flags.StringVar(&f.cgroupDriver, "cgroup-driver", "cgroupfs", "cgroup driver; only cgroupfs is supported")
+	flags.Int32Var(&f.maxPods, "max-pods", 110, "maximum number of pods")
+	flags.Int64Var(&f.podPids, "pod-max-pids", -1, "maximum number of processes per pod (-1 for no limit)")
 	flags.StringToStringVar(&f.labels, "node-labels", nil, "labels of the node when it registers")
 	flags.StringSliceVar(&f.taints, "register-with-taints", nil, "taints of the node when it registers: key=value:effect")
-	flags.StringToStringVar(&f.systemReserve, "system-reserved", nil, "resources kept for the system")
-	flags.StringToStringVar(&f.kubeReserve, "kube-reserved", nil, "resources kept for Kubernetes")
+	flags.StringToStringVar(&f.systemReserve, "system-reserved", nil, "resources reserved for the operating system")
+	flags.StringToStringVar(&f.kubeReserve, "kube-reserved", nil, "resources reserved for Kubernetes components")
 	f.policies.bind(flags)
-	flags.StringVar(&f.cloudProvider, "cloud-provider", "", "external: a cloud-controller-manager initializes the node")
-	flags.StringVar(&f.providerID, "provider-id", "", "the node's name at its provider")
-	flags.BoolVar(&f.anonymous, "anonymous-auth", false, "false: requests without credentials are refused")
-	flags.BoolVar(&f.webhook, "authentication-token-webhook", true, "true: the API server reviews tokens")
-	flags.StringVar(&f.authorization, "authorization-mode", "Webhook", "Webhook: the API server reviews access")
+	f.hardening.bind(flags)
+	f.limits.bind(flags)
+	flags.BoolVar(&f.server, "enable-server", true, "serve the kubelet's API")
+	flags.Int32Var(&f.oomScore, "oom-score-adj", 0, "OOM score adjustment of the kubelet process, from -1000 to 1000 (default: inherited)")
+	flags.StringVar(&f.cloudProvider, "cloud-provider", "", "set to external if a cloud-controller-manager initializes the node")
+	flags.StringVar(&f.providerID, "provider-id", "", "ID of the node at its cloud provider")
+	flags.BoolVar(&f.anonymous, "anonymous-auth", false, "allow anonymous requests; only false is supported")
+	flags.BoolVar(&f.webhook, "authentication-token-webhook", true, "authenticate tokens with the API server; only true is supported")
+	flags.StringVar(&f.authorization, "authorization-mode", "Webhook", "authorization mode; only Webhook is supported")
 }
 
 var kubeletAccepted = []others{
-	{"features are at the defaults of the version that is served", "feature-gates"},
-	{"the kubelet acts on changes; nothing is synced by the clock", "sync-frequency file-check-frequency housekeeping-interval node-status-update-frequency volume-stats-agg-period"},
-	{"images are pulled as pods need them", "registry-burst registry-qps runtime-request-timeout"},
-	{"events are limited as they are", "event-burst event-qps"},
-	{"pods are evicted at upstream's default thresholds", "eviction-hard eviction-max-pod-grace-period eviction-minimum-reclaim eviction-pressure-transition-period eviction-soft eviction-soft-grace-period kernel-memcg-notification? experimental-allocatable-ignore-eviction?"},
-	{"logs rotate at 10 MiB, 5 files are kept", "container-log-max-files container-log-max-size"},
-	{"both cgroup versions and hosts with swap are served; pods do not swap", "fail-cgroupv1? fail-swap-on?"},
-	{"pods have groups by quality of service, and CPU quotas", "cgroups-per-qos? cpu-cfs-quota? cpu-cfs-quota-period enforce-node-allocatable local-storage-capacity-isolation?"},
-	{"the process stays in the control group and with the score that it was started with", "kubelet-cgroups runtime-cgroups system-cgroups oom-score-adj max-open-files"},
-	{"kernel settings and packet filters are left alone", "protect-kernel-defaults? make-iptables-util-chains? hairpin-mode"},
-	{"volumes are attached by their drivers", "enable-controller-attach-detach? volume-plugin-dir experimental-mounter-path"},
-	{"the API gives the node its pod CIDR", "pod-cidr"},
-	{"CPUs, memory and topology are shared by all", "cpu-manager-reconcile-period cpu-manager-policy-options topology-manager-policy-options topology-manager-scope"},
-	{"streams end when their ends do", "streaming-connection-idle-timeout"},
-	{"50 images are reported", "node-status-max-images"},
-	{"answers of the API server about clients hold as upstream's by default", "authentication-token-webhook-cache-ttl authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl"},
-	{"streams and logs are always served", "enable-debugging-handlers?"},
-	{"there is no plain port", "read-only-port"},
-	{"the component has no such endpoint", "contention-profiling?"},
-	{"a URL of static pods is looked at every 20 s", "http-check-frequency"},
+	{"feature gates are fixed at this version's defaults", "feature-gates"},
+	{"the kubelet reacts to changes instead of polling", "sync-frequency file-check-frequency housekeeping-interval node-status-update-frequency volume-stats-agg-period"},
+	{"image pulls are not rate-limited and runtime timeouts are fixed", "registry-burst registry-qps runtime-request-timeout"},
+	{"event rate limits are fixed", "event-burst event-qps"},
+	{"pods are evicted only at the thresholds of --eviction-hard", "eviction-max-pod-grace-period eviction-minimum-reclaim eviction-soft eviction-soft-grace-period kernel-memcg-notification? experimental-allocatable-ignore-eviction?"},
+	{"both cgroup versions are supported", "fail-cgroupv1?"},
+	{"QoS cgroups, CPU quotas and storage limits are always enabled", "cgroups-per-qos? cpu-cfs-quota? cpu-cfs-quota-period local-storage-capacity-isolation?"},
+	{"reserved resources are always enforced on pods only", "enforce-node-allocatable"},
+	{"the process keeps the cgroup and limits that it was started with", "kubelet-cgroups runtime-cgroups system-cgroups max-open-files"},
+	{"the kubelet does not configure the network", "make-iptables-util-chains? hairpin-mode"},
+	{"volume plugins are not supported", "enable-controller-attach-detach? volume-plugin-dir experimental-mounter-path"},
+	{"the pod CIDR comes from the Node", "pod-cidr"},
+	{"the kubelet always creates its Node if it is missing", "register-node?"},
+	{"there is no CPU, memory or topology manager", "cpu-manager-reconcile-period cpu-manager-policy-options topology-manager-policy-options topology-manager-scope"},
+	{"up to 50 images are reported", "node-status-max-images"},
+	{"contention profiles are not collected", "contention-profiling?"},
+	{"the static pod URL is polled every 20 s", "http-check-frequency"},
 }
 
 var kubeletRefused = []others{
-	{"one file configures the kubelet", "config-dir"},
-	{"CPUs, memory and topology are shared by all", "cpu-manager-policy memory-manager-policy topology-manager-policy reserved-cpus reserved-memory qos-reserved"},
-	{"reserved resources have no control groups of their own", "kube-reserved-cgroup system-reserved-cgroup"},
-	{"registries' credentials come from Secrets and config.json", "image-credential-provider-bin-dir image-credential-provider-config"},
-	{"the kubelet runs until it is told to end", "runonce? lock-file exit-on-lock-contention?"},
-	{"the kubelet always serves and registers its node", "enable-server? register-node?"},
-	{"sysctls are those that are safe", "allowed-unsafe-sysctls"},
-	{"seccomp follows the pod", "seccomp-default?"},
-	{"pods are limited by their number", "pods-per-core"},
+	{"only one configuration file is read", "config-dir"},
+	{"there is no CPU, memory or topology manager", "cpu-manager-policy memory-manager-policy topology-manager-policy reserved-cpus reserved-memory qos-reserved"},
+	{"reserved resources have no cgroups of their own", "kube-reserved-cgroup system-reserved-cgroup"},
+	{"registry credentials come from Secrets and config.json", "image-credential-provider-bin-dir image-credential-provider-config"},
+	{"the kubelet runs until it is stopped", "runonce? lock-file exit-on-lock-contention?"},
+	{"only safe sysctls are allowed", "allowed-unsafe-sysctls"},
+	{"only --max-pods limits the number of pods", "pods-per-core"},
 }
 
 func (f *kubeletFlags) config(ctx context.Context, log *slog.Logger) (cluster.KubeletConfig, error) {
 	none := func(err error) (cluster.KubeletConfig, error) { return cluster.KubeletConfig{}, err }
 	c := cluster.KubeletConfig{Config: kubelet.Config{
-		RootDir: f.rootDir, PodLogsDir: f.podLogs, ManifestDir: f.manifests, ResolvConf: orElse(f.resolv, "-"),
-		RuntimeEndpoint: f.runtime, ImageEndpoint: f.images,
-		ClusterDNS: f.dns, ClusterDomain: f.domain, CgroupRoot: f.cgroupRoot, CgroupDriver: f.cgroupDriver,
-		MaxPods: int64(f.maxPods), PodPidsLimit: max(f.podPids, 0), Labels: f.labels, ProviderID: f.providerID, Profiling: f.profiling, Logger: log,
+		RootDir: f.rootDir, PodLogsDir: f.podLogs, RuntimeEndpoint: f.runtime, ImageEndpoint: f.images,
+		ClusterDomain: f.domain, CgroupRoot: f.cgroupRoot, CgroupDriver: f.cgroupDriver, Labels: f.labels, Profiling: true, Logger: log,
 	}}
-	switch {
-	case f.runtime == "":
-		return none(fmt.Errorf("--container-runtime-endpoint is required: it says where the container runtime is"))
-	case f.anonymous:
-		return none(fmt.Errorf("--anonymous-auth=true is not supported; use --anonymous-auth=false"))
-	case !f.webhook:
-		return none(fmt.Errorf("--authentication-token-webhook=false is not supported; leave it out"))
+	c.Server.SystemLogDir = "/var/log" // the parent of another --pod-logs-dir may hold anything
+	if f.runtime == "" {
+		return none(fmt.Errorf("--container-runtime-endpoint is required: set it to the container runtime's socket"))
+	}
+	if err := f.tune(&c.Config, func(string) bool { return true }); err != nil {
+		return none(err)
 	}
 	if f.cloudProvider != "" && f.cloudProvider != "external" {
-		return none(fmt.Errorf("--cloud-provider=%s is not supported; use external, or leave it out", f.cloudProvider))
+		return none(fmt.Errorf("--cloud-provider=%s is not supported; use external, or remove it", f.cloudProvider))
 	}
 	if c.ExternalCloud = f.cloudProvider != ""; c.ExternalCloud && f.nodeIP != "" {
 		c.ProvidedIPs = strings.Split(f.nodeIP, ",")
-	}
-	if err := oneOf("authorization-mode", f.authorization, "Webhook"); err != nil {
-		return none(err)
-	}
-	if err := oneOf("cgroup-driver", f.cgroupDriver, "cgroupfs"); err != nil {
-		return none(err)
 	}
 	name, err := hostname(f.hostname)
 	if err != nil {
@@ -193,12 +196,6 @@ func (f *kubeletFlags) config(ctx context.Context, log *slog.Logger) (cluster.Ku
 		return none(err)
 	}
 	c.Taints = append(c.Taints, f.registerTaints...)
-	if c.Reserved, err = reserved(map[string]map[string]string{"system-reserved": f.systemReserve, "kube-reserved": f.kubeReserve}); err != nil {
-		return none(err)
-	}
-	if err := f.policies.apply(&c.Config); err != nil {
-		return none(err)
-	}
 	if err := f.serve(&c); err != nil {
 		return none(err)
 	}
@@ -209,14 +206,14 @@ func (f *kubeletFlags) addresses() ([]string, error) {
 	if f.nodeIP == "" {
 		a, err := cluster.HostAddress()
 		if err != nil {
-			return nil, fmt.Errorf("%w; give --node-ip", err)
+			return nil, fmt.Errorf("%w; set --node-ip", err)
 		}
 		return []string{a.String()}, nil
 	}
 	out := strings.Split(f.nodeIP, ",")
 	for _, s := range out {
 		if _, err := netip.ParseAddr(s); err != nil {
-			return nil, fmt.Errorf("--node-ip=%s is no IP address", s)
+			return nil, fmt.Errorf("--node-ip=%s is not a valid IP address", s)
 		}
 	}
 	return out, nil
@@ -224,9 +221,16 @@ func (f *kubeletFlags) addresses() ([]string, error) {
 
 // serve says where the kubelet serves, with which certificate, and to whom.
 func (f *kubeletFlags) serve(c *cluster.KubeletConfig) error {
+	if err := cmp.Or(validPort("port", f.port), validPort("healthz-port", f.healthzPort)); err != nil {
+		return err
+	}
+	if !f.server && c.Server.ReadOnlyPort != 0 {
+		return fmt.Errorf("--read-only-port requires --enable-server=true")
+	}
+	f.rotateServer = f.rotateServer && f.server
 	a, err := netip.ParseAddr(f.address)
 	if err != nil {
-		return fmt.Errorf("--address=%s is no IP address", f.address)
+		return fmt.Errorf("--address=%s is not a valid IP address", f.address)
 	}
 	if a == netip.IPv4Unspecified() {
 		a = netip.IPv6Unspecified()
@@ -236,8 +240,8 @@ func (f *kubeletFlags) serve(c *cluster.KubeletConfig) error {
 	for _, s := range c.NodeIPs {
 		ips = append(ips, net.ParseIP(s))
 	}
-	if !f.rotateServer || f.client.kubeconfig == "" {
-		conf, err := f.serving.config(c.NodeName, ips...)
+	if f.server && (!f.rotateServer || f.client.kubeconfig == "") {
+		conf, err := (&serving{cert: f.serving.cert, key: f.serving.key}).config(c.NodeName, ips...)
 		if err != nil {
 			return err
 		}
@@ -256,7 +260,7 @@ func (f *kubeletFlags) serve(c *cluster.KubeletConfig) error {
 func (f *kubeletFlags) connect(ctx context.Context, c *cluster.KubeletConfig) error {
 	if f.client.kubeconfig == "" {
 		if f.bootstrap != "" {
-			return fmt.Errorf("--bootstrap-kubeconfig needs --kubeconfig, the file that is made")
+			return fmt.Errorf("--bootstrap-kubeconfig requires --kubeconfig, the file to create")
 		}
 		return nil
 	}
@@ -295,7 +299,7 @@ func Taints(flag string, list []string) ([]corev1.Taint, error) {
 		key, value, _ := strings.Cut(key, "=")
 		e := corev1.TaintEffect(effect)
 		if !ok || key == "" || !slices.Contains([]corev1.TaintEffect{corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute}, e) {
-			return nil, fmt.Errorf("--%s=%s is no taint such as key=value:NoSchedule", flag, s)
+			return nil, fmt.Errorf("--%s=%s is not a valid taint such as key=value:NoSchedule", flag, s)
 		}
 		out = append(out, corev1.Taint{Key: key, Value: value, Effect: e})
 	}
@@ -309,7 +313,7 @@ func reserved(flags map[string]map[string]string) (corev1.ResourceList, error) {
 		for name, text := range list {
 			q, err := resource.ParseQuantity(text)
 			if err != nil || q.Sign() < 0 {
-				return nil, fmt.Errorf("--%s: %s=%s is no amount", flag, name, text)
+				return nil, fmt.Errorf("--%s: %s=%s is not a valid quantity", flag, name, text)
 			}
 			have := sum[corev1.ResourceName(name)]
 			have.Add(q)

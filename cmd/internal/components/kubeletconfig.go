@@ -19,13 +19,16 @@ var (
 		resolvConf kubeAPIQPS kubeAPIBurst contentType systemReserved kubeReserved providerID registerWithTaints
 		containerRuntimeEndpoint imageServiceEndpoint enableProfilingHandler staticPodURL staticPodURLHeader
 		imageGCHighThresholdPercent imageGCLowThresholdPercent imageMinimumGCAge imageMaximumGCAge serializeImagePulls maxParallelImagePulls
-		rotateCertificates serverTLSBootstrap`)
+		rotateCertificates serverTLSBootstrap enableServer readOnlyPort enableDebuggingHandlers enableSystemLogHandler
+		protectKernelDefaults failSwapOn seccompDefault streamingConnectionIdleTimeout oomScoreAdj
+		evictionHard mergeDefaultEvictionSettings evictionPressureTransitionPeriod containerLogMaxSize containerLogMaxFiles`)
 	// kubeletUnsupported are refused unless they have one of these values.
 	kubeletUnsupported = map[string][]any{
-		"enableServer": {true}, "registerNode": {true}, "runOnce": nil, "readOnlyPort": nil,
-		"cpuManagerPolicy": {"none"}, "memoryManagerPolicy": {kubeletv1beta1.NoneMemoryManagerPolicy}, "topologyManagerPolicy": {kubeletv1beta1.NoneTopologyManagerPolicy},
+		"registerNode": {true}, "runOnce": nil,
+		"imagePullCredentialsVerificationPolicy": {kubeletv1beta1.NeverVerify, kubeletv1beta1.NeverVerifyPreloadedImages},
+		"cpuManagerPolicy":                       {"none"}, "memoryManagerPolicy": {kubeletv1beta1.NoneMemoryManagerPolicy}, "topologyManagerPolicy": {kubeletv1beta1.NoneTopologyManagerPolicy},
 		"qosReserved": nil, "reservedSystemCPUs": nil, "reservedMemory": nil, "systemReservedCgroup": nil, "kubeReservedCgroup": nil,
-		"allowedUnsafeSysctls": nil, "defaultPodSysctls": nil, "seccompDefault": {false}, "podsPerCore": nil, "tracing": nil,
+		"allowedUnsafeSysctls": nil, "defaultPodSysctls": nil, "podsPerCore": nil, "tracing": nil,
 		"tlsCurvePreferences": nil, "userNamespaces": nil, "preloadedImagesVerificationAllowlist": nil,
 		"shutdownGracePeriod": nil, "shutdownGracePeriodCriticalPods": nil, "shutdownGracePeriodByPodPriority": nil,
 	}
@@ -41,11 +44,12 @@ func (f *kubeletFlags) read(flags *pflag.FlagSet, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("--config: %s: %w", f.file, err)
 	}
-	if len(ineffective) > 0 {
+	if f.ineffective = ineffective; len(ineffective) > 0 {
 		log.Warn("settings have no effect", "file", f.file, "fields", strings.Join(ineffective, ","))
 	}
 	take := func(flag string, set bool, apply func()) {
 		if set && !flags.Changed(flag) {
+			f.fromFile = append(f.fromFile, flag)
 			apply()
 		}
 	}
@@ -83,9 +87,10 @@ func (f *kubeletFlags) read(flags *pflag.FlagSet, log *slog.Logger) error {
 	take("kube-reserved", len(file.KubeReserved) > 0, func() { f.kubeReserve = file.KubeReserved })
 	take("register-with-taints", len(file.RegisterWithTaints) > 0, func() { f.registerTaints = file.RegisterWithTaints })
 	f.policies.read(&file, take)
-	if p := file.EnableProfilingHandler; p != nil {
-		f.profiling = *p
-	}
+	f.hardening.read(&file, take)
+	f.limits.read(&file, take)
+	take("enable-server", file.EnableServer != nil, func() { f.server = *file.EnableServer })
+	take("oom-score-adj", file.OOMScoreAdj != nil, func() { f.oomScore = *file.OOMScoreAdj })
 	return nil
 }
 
@@ -103,10 +108,10 @@ func unhonoured(config reflect.Value) (ineffective []string, err error) {
 		}
 		harmless, unsupported := kubeletUnsupported[name]
 		switch {
-		case !unsupported:
+		case !unsupported, v.Interface() == kubeletv1beta1.NeverVerify: // verifying anyway is safe
 			ineffective = append(ineffective, name)
 		case !slices.Contains(harmless, v.Interface()):
-			return nil, fmt.Errorf("%s is not supported; leave it out", name)
+			return nil, fmt.Errorf("%s is not supported; remove it", name)
 		}
 	}
 	return ineffective, nil

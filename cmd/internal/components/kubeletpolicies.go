@@ -31,13 +31,13 @@ type kubeletPolicies struct {
 func (f *kubeletPolicies) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.manifestURL, "manifest-url", "", "URL of static pods, a Pod or a PodList")
 	flags.StringToStringVar(&f.manifestHeader, "manifest-url-header", nil, "headers of requests to --manifest-url: name=value")
-	flags.Int32Var(&f.imageHigh, "image-gc-high-threshold", 85, "per cent of the images' disk in use at which unused images go; 100: never")
-	flags.Int32Var(&f.imageLow, "image-gc-low-threshold", 80, "per cent that they go down to")
-	flags.DurationVar(&f.imageMinAge, "minimum-image-ttl-duration", 2*time.Minute, "least age of an image that goes")
-	flags.Int32Var(&f.deadPer, "maximum-dead-containers-per-container", 1, "runs of a container that are kept before the latest")
-	flags.Int32Var(&f.deadMax, "maximum-dead-containers", -1, "ended containers that are kept on the node, the latest run of each apart; -1: no limit")
-	flags.DurationVar(&f.deadMinAge, "minimum-container-ttl-duration", 0, "least age of an ended container that goes")
-	flags.BoolVar(&f.serialPulls, "serialize-image-pulls", false, "one image is pulled at a time; unlike upstream's, off unless it is asked for")
+	flags.Int32Var(&f.imageHigh, "image-gc-high-threshold", 85, "disk usage percentage at which unused images are deleted (100 disables it)")
+	flags.Int32Var(&f.imageLow, "image-gc-low-threshold", 80, "disk usage percentage at which image deletion stops")
+	flags.DurationVar(&f.imageMinAge, "minimum-image-ttl-duration", 2*time.Minute, "minimum age of an unused image before it is deleted")
+	flags.Int32Var(&f.deadPer, "maximum-dead-containers-per-container", 1, "number of old instances to keep per container")
+	flags.Int32Var(&f.deadMax, "maximum-dead-containers", -1, "number of old container instances to keep on the node (-1 for no limit)")
+	flags.DurationVar(&f.deadMinAge, "minimum-container-ttl-duration", 0, "minimum age of an exited container before it is deleted")
+	flags.BoolVar(&f.serialPulls, "serialize-image-pulls", false, "pull one image at a time (off by default, unlike upstream)")
 }
 
 // read takes over what a configuration file says.
@@ -58,16 +58,16 @@ func (f *kubeletPolicies) apply(c *kubelet.Config) error {
 	if f.manifestURL != "" {
 		u, err := url.Parse(f.manifestURL)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return fmt.Errorf("--manifest-url=%s is no http or https URL", f.manifestURL)
+			return fmt.Errorf("--manifest-url=%s is not a valid http or https URL", f.manifestURL)
 		}
 	}
 	for name, percent := range map[string]int32{"image-gc-high-threshold": f.imageHigh, "image-gc-low-threshold": f.imageLow} {
 		if percent < 0 || percent > 100 {
-			return fmt.Errorf("--%s=%d is no percentage", name, percent)
+			return fmt.Errorf("--%s=%d is not a valid percentage", name, percent)
 		}
 	}
 	if f.serialPulls && f.maxPulls > 1 {
-		return fmt.Errorf("maxParallelImagePulls: %d and serializeImagePulls: true exclude each other", f.maxPulls)
+		return fmt.Errorf("maxParallelImagePulls: %d and serializeImagePulls: true are mutually exclusive", f.maxPulls)
 	}
 	c.ManifestURL, c.ManifestURLHeader = f.manifestURL, http.Header{}
 	for k, v := range f.manifestHeader {
