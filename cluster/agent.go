@@ -8,13 +8,16 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/check"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/join"
-	"github.com/skiff-k8s/skiff/cluster/internal/node"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/cluster/process"
 )
 
 // RunAgent joins a cluster, unless that was done before, and runs this machine's node in the
 // foreground until ctx ends. Containers and rules stay as they are then.
-func RunAgent(ctx context.Context, o join.JoinOptions) error {
+func RunAgent(ctx context.Context, o JoinOptions) error { return ComponentArgs{}.RunAgent(ctx, o) }
+
+// RunAgent is like the function RunAgent, and also applies extra kubelet arguments.
+func (a ComponentArgs) RunAgent(ctx context.Context, o JoinOptions) error {
 	p := config.Paths{Dir: o.Dir}
 	if err := config.Validate("agent", o.Dir); err != nil {
 		return err
@@ -24,18 +27,28 @@ func RunAgent(ctx context.Context, o join.JoinOptions) error {
 		return err
 	}
 	if pid != 0 {
-		return fmt.Errorf("the node in %s runs already (pid %d); end that one first", o.Dir, pid)
+		return fmt.Errorf("the node in %s is already running (pid %d); stop it first", o.Dir, pid)
 	}
-	if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: []uint16{config.DefaultKubeletPort}})); err != nil {
+	wanted := &config.Config{KubeletPort: config.DefaultKubeletPort}
+	if saved, err := config.LoadNode(o.Dir); err == nil { // Join reports any other error
+		wanted = saved.AsConfig()
+	}
+	if err := o.Settings.Apply(wanted, settings.New); err != nil {
+		return err
+	}
+	if err := a.check(wanted, o.Settings, o.Progress); err != nil {
+		return o.Settings.Blame(err)
+	}
+	if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: []uint16{wanted.KubeletPort}})); err != nil {
 		return err
 	}
 	n, err := join.Join(ctx, o)
 	if err != nil {
-		return err
+		return o.Settings.Blame(err)
 	}
 	if err := os.MkdirAll(p.Run(), 0o755); err != nil {
 		return fmt.Errorf("--data-dir: %w", err)
 	}
-	fmt.Fprintf(o.Progress, "node %s of the cluster at %s runs; Ctrl-C ends it (its containers go on; skiff down --data-dir %s takes them away)\n", n.NodeName, n.Server, o.Dir)
-	return node.RunNode(ctx, o.Dir, nil)
+	fmt.Fprintf(o.Progress, "node %s of the cluster at %s is running; Ctrl-C stops it (its containers keep running until skiff down --data-dir %s)\n", n.NodeName, n.Server, o.Dir)
+	return a.RunNode(ctx, o.Dir)
 }

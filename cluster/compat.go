@@ -235,7 +235,7 @@ func RunContainers(ctx context.Context, c ContainersConfig) error { return node.
 // RunControlPlane runs etcd, the API server, the scheduler and the controllers of the
 // cluster in dir until ctx ends.
 func RunControlPlane(ctx context.Context, dir string, args APIServerArgs) error {
-	return controlplane.RunControlPlane(ctx, dir, args)
+	return ComponentArgs{APIServer: args}.RunControlPlane(ctx, dir)
 }
 
 // RunControllers runs the controllers alone until ctx ends.

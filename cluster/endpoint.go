@@ -36,7 +36,7 @@ func (r *Running) lookAround(ctx context.Context) error {
 	try, cancel := context.WithTimeout(ctx, join.EndpointPatience)
 	defer cancel()
 	if _, err := join.FetchInfo(try, c.PublicServer(), ca); err != nil {
-		fmt.Fprintf(r.opts.Progress, "  warning: the control-plane endpoint %s does not lead here yet, and other machines need it: %s\n", c.ControlPlaneEndpoint, strings.TrimPrefix(err.Error(), join.ErrNotYet.Error()+": "))
+		fmt.Fprintf(r.opts.Progress, "  warning: the control-plane endpoint %s does not route to this API server yet, and other machines need it: %s\n", c.ControlPlaneEndpoint, strings.TrimPrefix(err.Error(), join.ErrNotYet.Error()+": "))
 	}
 	if !c.SeveralMembers() {
 		return nil
@@ -61,5 +61,5 @@ func evenMembers(n int) string {
 	if n%2 != 0 {
 		return ""
 	}
-	return fmt.Sprintf("  warning: %d control planes bear the loss of %d, as %d would: join one more", n, (n-1)/2, n-1)
+	return fmt.Sprintf("  warning: %d control planes tolerate the loss of %d, as %d would; join one more", n, (n-1)/2, n-1)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/join"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 )
 
 func TestEvenMembers(t *testing.T) {
@@ -95,16 +96,19 @@ func TestTakeJoined(t *testing.T) {
 		{name: "same endpoint", opts: UpOptions{Reach: Reach{Endpoint: "k8s.example.com:443"}}},
 		{name: "other endpoint", opts: UpOptions{Reach: Reach{Endpoint: "other.example.com"}}, want: "the cluster has k8s.example.com:443"},
 		{name: "etcd of others, not here", opts: UpOptions{Etcd: external}, want: "--etcd-servers"},
-		{name: "etcd of others", change: func(c *config.Config) { c.Etcd = external }, want: "give --etcd-servers https://192.0.2.1:2379"},
+		{name: "etcd of others", change: func(c *config.Config) { c.Etcd = external }, want: "set --etcd-servers https://192.0.2.1:2379"},
 		{name: "etcd of others, said", change: func(c *config.Config) { c.Etcd = external }, opts: UpOptions{Etcd: external}},
-		{name: "address of pods", change: func(c *config.Config) { c.NodeIPs[0] = netip.MustParseAddr("10.244.1.1") }, want: "is among those of the cluster's pods"},
+		{name: "address of pods", change: func(c *config.Config) { c.NodeIPs[0] = netip.MustParseAddr("10.244.1.1") }, want: "is inside the range of the cluster's pods"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := endpointConfig(t)
-			if c.change != nil {
+			if cfg.Joined = (&config.JoinedFrom{}); c.change != nil {
 				c.change(cfg)
 			}
-			err := takeJoined(cfg, c.opts)
+			if err := c.opts.collectSettings(); err != nil {
+				t.Fatal(err)
+			}
+			err := takeJoined(cfg, c.opts, settings.Shared{})
 			if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n")) {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
@@ -128,7 +132,7 @@ func TestJoinControlPlaneFlags(t *testing.T) {
 		{"no server", "--server is required", "", join.ControlPlaneJoin{Token: token, CertificateKey: key}},
 		{"no token", "--token is required", "", join.ControlPlaneJoin{Server: "192.0.2.1", CertificateKey: key}},
 		{"no hash", "has no hash of the cluster's CA", "", join.ControlPlaneJoin{Server: "192.0.2.1", Token: token[:23], CertificateKey: key}},
-		{"own cluster", "holds a control plane that others join", own, join.ControlPlaneJoin{Server: "192.0.2.1", Token: token, CertificateKey: key}},
+		{"own cluster", "holds the first control plane of a cluster", own, join.ControlPlaneJoin{Server: "192.0.2.1", Token: token, CertificateKey: key}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := UpOptions{Name: "default", Dir: c.dir, Join: c.join, Progress: t.Output()}

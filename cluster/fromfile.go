@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"crypto/x509"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,60 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/skiff-k8s/skiff/cluster/clusterfile"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
-	"github.com/skiff-k8s/skiff/cluster/internal/controlplane"
 	"github.com/skiff-k8s/skiff/cluster/manifests"
-	"github.com/skiff-k8s/skiff/cluster/process"
-	"github.com/skiff-k8s/skiff/containers/image"
+	"github.com/skiff-k8s/skiff/containers"
 )
-
-// fileFields are the fields of a cluster file that flags set too; errors about the one are told
-// of the other.
-var fileFields = map[string]string{
-	"--name": "name", "--api-port": "apiServer.port", "--pod-cidr": "network.podCIDRs", "--service-cidr": "network.serviceCIDRs",
-	"--node-ip": "network.nodeIPs", "--node-name": "nodes[0].name",
-}
-
-// inFile says of which field of the file an error is; others stay as they are.
-func inFile(f *clusterfile.File, err error) error {
-	if f == nil || err == nil {
-		return err
-	}
-	for flag, field := range fileFields {
-		if rest, ok := strings.CutPrefix(err.Error(), flag); ok && f.Has(field) && rest != "" && strings.ContainsAny(rest[:1], "= ") {
-			return f.Errorf(field, "%s", rest[1:])
-		}
-	}
-	return err
-}
-
-// fileOptions are the options of Up that a cluster file sets.
-func fileOptions(o *UpOptions, fresh bool) {
-	f := o.File
-	if f == nil {
-		return
-	}
-	if f.APIServer.Port != nil {
-		o.Wanted.APIPort = *f.APIServer.Port
-	}
-	if f.Network.PodCIDRs != nil {
-		o.Wanted.PodCIDRs = f.Network.PodCIDRs
-	}
-	if f.Network.ServiceCIDRs != nil {
-		o.Wanted.ServiceCIDRs = f.Network.ServiceCIDRs
-	}
-	if fresh {
-		o.Reach.NodeIPs = f.Network.NodeIPs
-		if len(f.Nodes) > 0 {
-			o.Reach.NodeName = f.Nodes[0].Name
-		}
-	}
-}
 
 // checkFile refuses what a cluster cannot change any more, and what cannot be on this host. It
 // changes nothing; running says whether the cluster's own processes may have its ports.
@@ -70,8 +25,8 @@ func checkFile(c *config.Config, f *clusterfile.File, fresh, running bool) error
 	if f == nil {
 		return nil
 	}
-	if !fresh {
-		if err := refuseOtherFirst(c, f); err != nil {
+	if !fresh && len(f.Nodes) > 0 {
+		if err := sameAsRegistered(f, "nodes[0]", config.NodeSpec{Name: c.NodeName, Labels: c.Labels, Taints: c.Taints}, f.Nodes[0]); err != nil {
 			return err
 		}
 	}
@@ -79,40 +34,26 @@ func checkFile(c *config.Config, f *clusterfile.File, fresh, running bool) error
 	if err != nil {
 		return err
 	}
-	first := c.NodeName
-	if fresh && len(f.Nodes) > 0 && f.Nodes[0].Name != "" {
-		first = f.Nodes[0].Name
-	}
 	for i, m := range f.Ports {
 		path := fmt.Sprintf("ports[%d]", i)
-		if m.Node != "" && m.Node != first && !slices.ContainsFunc(nodes, func(s config.NodeSpec) bool { return s.Name == m.Node }) {
+		if m.Node != "" && m.Node != c.NodeName && !slices.ContainsFunc(nodes, func(s config.NodeSpec) bool { return s.Name == m.Node }) {
 			return f.Errorf(path+".node", "there is no node %s on this host; give it a name in nodes", m.Node)
 		}
 		for _, own := range c.ListenPorts() {
 			if m.Protocol == string(corev1.ProtocolTCP) && m.HostPort == own {
-				return f.Errorf(path+".hostPort", "%d is a port of the cluster itself", m.HostPort)
+				return f.Errorf(path+".hostPort", "%d is used by the cluster itself", m.HostPort)
 			}
 		}
 		if running && slices.ContainsFunc(c.Ports, func(o config.PortMapping) bool { return o.HostPort == m.HostPort && o.Protocol == m.Protocol }) {
 			continue // it is this cluster that listens there
 		}
 		if err := config.PortMapping(m).To(netip.IPv6Unspecified()).Free(); err != nil {
-			return f.Errorf(path+".hostPort", "%s (what listens there: ss -lnp 'sport = :%d')", err, m.HostPort)
+			return f.Errorf(path+".hostPort", "%s (find the listener with: ss -lnp 'sport = :%d')", err, m.HostPort)
 		}
 	}
 	for i, path := range f.Images {
 		if _, err := os.Stat(f.Path(path)); err != nil {
 			return f.Errorf(fmt.Sprintf("images[%d]", i), "%s", unwrapPath(err, f.Path(path)))
-		}
-	}
-	if f.Registries != nil && f.Registries.CAFile != "" {
-		path := f.Path(f.Registries.CAFile)
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return f.Errorf("registries.caFile", "%s", unwrapPath(err, path))
-		}
-		if !x509.NewCertPool().AppendCertsFromPEM(text) {
-			return f.Errorf("registries.caFile", "%s holds no PEM certificate", path)
 		}
 	}
 	_, err = manifestsOf(f)
@@ -128,28 +69,13 @@ func unwrapPath(err error, path string) error {
 	return err
 }
 
-// refuseOtherFirst says what of the first node stays.
-func refuseOtherFirst(c *config.Config, f *clusterfile.File) error {
-	if f.Network.NodeIPs != nil && !slices.Equal(f.Network.NodeIPs, c.NodeIPs) {
-		return f.Errorf("network.nodeIPs", "cluster %q was made with %s, which stays; leave it out", c.Name, joinStrings(c.NodeIPs))
-	}
-	if len(f.Nodes) == 0 {
-		return nil
-	}
-	n := f.Nodes[0]
-	if n.Name != "" && n.Name != c.NodeName {
-		return f.Errorf("nodes[0].name", "the first node is %s, which stays; leave it out", c.NodeName)
-	}
-	return sameAsRegistered(c, f, "nodes[0]", config.NodeSpec{Name: c.NodeName, Labels: c.Labels, Taints: c.Taints}, n)
-}
-
 // sameAsRegistered refuses labels and taints that a node was not registered with.
-func sameAsRegistered(c *config.Config, f *clusterfile.File, path string, have config.NodeSpec, want clusterfile.Node) error {
+func sameAsRegistered(f *clusterfile.File, path string, have config.NodeSpec, want clusterfile.Node) error {
 	if f.Has(path+".labels") && !maps.Equal(have.Labels, want.Labels) {
-		return f.Errorf(path+".labels", "node %s was registered with others; change them with kubectl label node %s", have.Name, have.Name)
+		return f.Errorf(path+".labels", "node %s was registered with other values; change them with kubectl label node %s", have.Name, have.Name)
 	}
 	if f.Has(path+".taints") && !slices.Equal(have.Taints, taintsOf(want.Taints)) {
-		return f.Errorf(path+".taints", "node %s was registered with others; change them with kubectl taint node %s", have.Name, have.Name)
+		return f.Errorf(path+".taints", "node %s was registered with other values; change them with kubectl taint node %s", have.Name, have.Name)
 	}
 	return nil
 }
@@ -160,14 +86,6 @@ func taintsOf(in []clusterfile.Taint) []corev1.Taint {
 		out = append(out, corev1.Taint{Key: t.Key, Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
 	}
 	return out
-}
-
-func joinStrings[T fmt.Stringer](in []T) string {
-	var out []string
-	for _, s := range in {
-		out = append(out, s.String())
-	}
-	return strings.Join(out, ",")
 }
 
 // nodesOf are the further nodes that a file wants, and those there are that it does not. A file
@@ -215,7 +133,7 @@ func nodesOf(c *config.Config, f *clusterfile.File, fresh bool) (want []config.N
 		}
 		spec := config.NodeSpec{Name: p.node.Name, Labels: p.node.Labels, Taints: taintsOf(p.node.Taints)}
 		if s := take(func(s config.NodeSpec) bool { return s.Name == p.node.Name }); s != nil {
-			if err := sameAsRegistered(c, f, p.path, *s, p.node); err != nil {
+			if err := sameAsRegistered(f, p.path, *s, p.node); err != nil {
 				return nil, nil, err
 			}
 			spec = *s
@@ -264,46 +182,11 @@ func takeFile(c *config.Config, f *clusterfile.File, fresh bool) error {
 				c.Nodes = append(c.Nodes, s)
 			}
 		}
-		if fresh {
-			c.Labels, c.Taints = f.Nodes[0].Labels, taintsOf(f.Nodes[0].Taints)
-		}
-	}
-	if f.Has("apiServer.extraArgs") {
-		c.APIServerArgs = map[string][]string{}
-		for name, v := range f.APIServer.ExtraArgs {
-			c.APIServerArgs[name] = v
-		}
 	}
 	if f.Has("ports") {
 		c.Ports = nil
 		for _, m := range f.Ports {
 			c.Ports = append(c.Ports, config.PortMapping(m))
-		}
-	}
-	if on := f.Network.Policy; on != nil {
-		c.PodNetwork.NoPolicy = !*on
-	}
-	if m := f.Network.ProxyMode; m != "" {
-		c.PodNetwork.ProxyMode = config.ProxyMode(m)
-	}
-	if pools := f.Network.LoadBalancerPools; f.Has("network.loadBalancerPools") {
-		if i, err := controlplane.CheckPools(c, pools); err != nil {
-			return f.Errorf(fmt.Sprintf("network.loadBalancerPools[%d]", i), "%s", err)
-		}
-		c.LoadBalancerPools = pools
-	}
-	if r := f.Registries; r != nil {
-		c.Registries = &config.Registries{PlainHTTP: r.PlainHTTP, Mirrors: r.Mirrors}
-		if r.CAFile != "" {
-			if c.Registries.CAFile, err = filepath.Abs(f.Path(r.CAFile)); err != nil {
-				return f.Errorf("registries.caFile", "%s", err)
-			}
-		}
-		if r.Auth != nil {
-			c.Registries.Auth = map[string]image.Auth{}
-			for host, a := range r.Auth {
-				c.Registries.Auth[host] = image.Auth{Username: a.Username, Password: a.Password}
-			}
 		}
 	}
 	return nil
@@ -324,7 +207,7 @@ func manifestsOf(f *clusterfile.File) (map[string][]byte, error) {
 				return nil, f.Errorf(at, "%s", err)
 			}
 			if len(files) == 0 {
-				return nil, f.Errorf(at, "%s holds no .yaml, .yml or .json file", path)
+				return nil, f.Errorf(at, "%s contains no .yaml, .yml or .json file", path)
 			}
 		} else if !manifests.IsManifest(path) {
 			return nil, f.Errorf(at, "%s: want a .yaml, .yml or .json file, or a directory", path)
@@ -377,33 +260,6 @@ func copyManifests(f *clusterfile.File, p config.Paths) error {
 	return nil
 }
 
-// outdated are the roles that run with other settings than the configuration has now.
-func (r *Running) outdated() ([]program, error) {
-	var out []program
-	for _, role := range []config.Role{config.ControlPlane, config.Node} {
-		if told, err := os.ReadFile(r.Paths.Settings(role)); err == nil && string(told) != r.Config.Settings(role) || err != nil && r.Config.Settings(role) != (&config.Config{}).Settings(role) {
-			out = append(out, r.role(role))
-		}
-	}
-	for _, s := range r.Config.Staying() {
-		n, err := config.LoadNode(r.Paths.NodeDir(s.Name).Dir)
-		if err == nil && (!config.SameSettings(n.Registries, r.Config.Registries) || n.PodNetwork.NoPolicy != r.Config.PodNetwork.NoPolicy || n.PodNetwork.EffectiveProxyMode() != r.Config.PodNetwork.EffectiveProxyMode()) {
-			out = append(out, r.agent(s))
-		}
-	}
-	running := out[:0]
-	for _, p := range out {
-		pid, err := process.Running(p.lock)
-		if err != nil {
-			return nil, err
-		}
-		if pid != 0 {
-			running = append(running, p)
-		}
-	}
-	return running, nil
-}
-
 // Surplus are the further nodes that a running cluster has and a file does not want.
 func Surplus(f *clusterfile.File, dir string) ([]string, error) {
 	c, err := config.Load(dir)
@@ -412,4 +268,45 @@ func Surplus(f *clusterfile.File, dir string) ([]string, error) {
 	}
 	_, surplus, err := nodesOf(c, f, false)
 	return surplus, err
+}
+
+// drainTimeout limits the drain of a node that was removed from the cluster file.
+const drainTimeout = 5 * time.Minute
+
+// FollowFile applies the parts of the cluster file that need a running cluster: it removes the
+// nodes that the file no longer lists, and loads its images.
+func (r *Running) FollowFile(ctx context.Context) error {
+	f, dir, out := r.opts.File, r.Paths.Dir, r.opts.Progress
+	if f == nil {
+		return nil
+	}
+	surplus, err := Surplus(f, dir)
+	if err != nil {
+		return err
+	}
+	sockets := r.Config.RuntimeSockets(r.Paths)
+	for _, name := range surplus {
+		if err := RemoveNode(ctx, RemoveNodeOptions{Dir: dir, Name: name, Timeout: drainTimeout, Progress: out}); err != nil {
+			return f.Errorf("nodes", "remove node %s, which is no longer listed: %s", name, err)
+		}
+		delete(sockets, name)
+	}
+	for i, path := range f.Images {
+		for name, socket := range sockets {
+			if err := loadImages(ctx, socket, f.Path(path)); err != nil {
+				return f.Errorf(fmt.Sprintf("images[%d]", i), "node %s: %s", name, err)
+			}
+		}
+		fmt.Fprintf(out, "  loaded images from %s\n", path)
+	}
+	return nil
+}
+
+func loadImages(ctx context.Context, socket, path string) error {
+	c, err := containers.Dial(socket)
+	if err != nil {
+		return err
+	}
+	_, err = c.LoadImages(ctx, path, nil)
+	return errors.Join(err, c.Close())
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/skiff-k8s/skiff/cluster/clusterfile"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
+	"github.com/skiff-k8s/skiff/cluster/pki"
 )
 
 // parsed is a cluster file that lies in dir.
@@ -95,25 +98,25 @@ func TestWhatStaysIsRefusedByName(t *testing.T) {
 	used := netip.MustParseAddrPort(l.Addr().String()).Port()
 	at := filepath.Join(dir, "c.yaml")
 	for _, tt := range []struct{ file, want string }{
-		{"network: {nodeIPs: [192.0.2.9]}", ":3: network.nodeIPs: cluster \"c\" was made with 192.0.2.1, which stays"},
-		{"nodes: [{name: other}]", ":3: nodes[0].name: the first node is first, which stays"},
-		{"nodes: [{labels: {}}]", ":3: nodes[0].labels: node first was registered with others; change them with kubectl label node first"},
-		{"nodes: [{taints: [{key: a, effect: NoSchedule}]}]", ":3: nodes[0].taints: node first was registered with others; change them with kubectl taint node first"},
-		{"nodes: [{}, {name: a, labels: {x: z}}]", ":3: nodes[1].labels: node a was registered with others"},
+		{"apiServer: {port: 7000}", ":3: apiServer.port: cannot be changed from 6443 to 7000"},
+		{"nodes: [{name: other}]", ":3: nodes[0].name: cannot be changed from first to other"},
+		{"nodes: [{labels: {}}]", ":3: nodes[0].labels: node first was registered with other values; change them with kubectl label node first"},
+		{"nodes: [{taints: [{key: a, effect: NoSchedule}]}]", ":3: nodes[0].taints: node first was registered with other values; change them with kubectl taint node first"},
+		{"nodes: [{}, {name: a, labels: {x: z}}]", ":3: nodes[1].labels: node a was registered with other values"},
 		{"nodes: [{}, {name: first}]", ":3: nodes[1].name: first is the first node"},
 		{"ports: [{hostPort: 8080, nodePort: 1, node: nobody}]", ":3: ports[0].node: there is no node nobody"},
-		{"ports: [{hostPort: 6443, nodePort: 1}]", ":3: ports[0].hostPort: 6443 is a port of the cluster itself"},
+		{"ports: [{hostPort: 6443, nodePort: 1}]", ":3: ports[0].hostPort: 6443 is used by the cluster itself"},
 		{fmt.Sprintf("ports: [{hostPort: %d, nodePort: 1, listenAddress: 127.0.0.1}]", used), fmt.Sprintf(":3: ports[0].hostPort: listen on port %d/TCP: bind: address already in use", used)},
 		{"images: [none.tar]", ":3: images[0]: " + filepath.Join(dir, "none.tar") + ": no such file or directory"},
-		{"registries: {caFile: none.pem}", ":3: registries.caFile: " + filepath.Join(dir, "none.pem") + ": no such file"},
-		{"registries: {caFile: bad.yaml}", ":3: registries.caFile: " + filepath.Join(dir, "bad.yaml") + " holds no PEM certificate"},
+		{"registries: {caFile: none.pem}", ":3: registries.caFile: open " + filepath.Join(dir, "none.pem") + ": no such file"},
+		{"registries: {caFile: bad.yaml}", ":3: registries.caFile: " + filepath.Join(dir, "bad.yaml") + " contains no PEM certificate"},
 		{"manifests: [none.yaml]", ":3: manifests[0]: " + filepath.Join(dir, "none.yaml") + ": no such file or directory"},
-		{"manifests: [empty]", ":3: manifests[0]: " + filepath.Join(dir, "empty") + " holds no .yaml, .yml or .json file"},
+		{"manifests: [empty]", ":3: manifests[0]: " + filepath.Join(dir, "empty") + " contains no .yaml, .yml or .json file"},
 		{"manifests: [empty/notes.txt]", ":3: manifests[0]: " + filepath.Join(dir, "empty/notes.txt") + ": want a .yaml"},
 		{"manifests:\n- bad.yaml", ":4: manifests[0]: " + filepath.Join(dir, "bad.yaml") + ":2: did not find"},
 	} {
-		c := fileConfig()
-		if err := checkFile(c, parsed(t, dir, tt.file+"\n"), false, false); err == nil || !strings.HasPrefix(err.Error(), at+tt.want) || strings.Contains(err.Error(), "\n") {
+		c, f := fileConfig(), parsed(t, dir, tt.file+"\n")
+		if err := cmp.Or(checkFile(c, f, false, false), applyOptions(c, UpOptions{File: f}, settings.Down)); err == nil || !strings.HasPrefix(err.Error(), at+tt.want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s\ngot  %v\nwant %s%s", tt.file, err, at, tt.want)
 		}
 	}
@@ -127,13 +130,17 @@ func TestWhatStaysIsRefusedByName(t *testing.T) {
 
 func TestErrorsOfFlagsNameFields(t *testing.T) {
 	f := parsed(t, "d", "network: {podCIDRs: [10.0.0.0/16]}\napiServer: {port: 7000}\n")
+	given, err := f.Settings()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for text, want := range map[string]string{
 		"--pod-cidr=10.0.0.0/16 overlaps 10.0.0.0/8 of x": "d/c.yaml:3: network.podCIDRs: 10.0.0.0/16 overlaps 10.0.0.0/8 of x",
 		"--api-port=7000 is a port of x":                  "d/c.yaml:4: apiServer.port: 7000 is a port of x",
 		"--service-cidr=10.0.0.0/16 overlaps":             "--service-cidr=10.0.0.0/16 overlaps", // not of the file
 		"something else":                                  "something else",
 	} {
-		if got := inFile(f, fmt.Errorf("%s", text)); got.Error() != want {
+		if got := given.Blame(fmt.Errorf("%s", text)); got.Error() != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
@@ -142,7 +149,11 @@ func TestErrorsOfFlagsNameFields(t *testing.T) {
 // TestFileSettings: what a file says is kept, what it leaves out stays, what is empty empties.
 func TestFileSettings(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()
-	for name, text := range map[string]string{"a.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n", "m/b/c.json": `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"c"}}`, "ca.pem": "x"} {
+	ca, err := pki.Dir{Path: t.TempDir()}.Authority("ca", "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"a.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n", "m/b/c.json": `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"c"}}`, "ca.pem": string(ca.Cert)} {
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -150,8 +161,8 @@ func TestFileSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c, p := &config.Config{NodeName: "first", NodeIPs: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}, config.Paths{Dir: data}
-	plain := map[config.Role]string{config.ControlPlane: c.Settings(config.ControlPlane), config.Node: c.Settings(config.Node)}
+	c, p := baseConfig(), config.Paths{Dir: data}
+	plain := map[config.Role]settings.Fingerprint{config.ControlPlane: settings.OfControlPlane(c), config.Node: settings.OfNode(c.Node(), c)}
 	files := func() string {
 		t.Helper()
 		var all []string
@@ -171,7 +182,7 @@ func TestFileSettings(t *testing.T) {
 		"apiServer: {extraArgs: {profiling: false}}\nnetwork: {proxyMode: iptables, policy: false, loadBalancerPools: [192.0.2.240-192.0.2.250]}\nregistries: {caFile: ca.pem, auth: {r: {username: u, password: p}}}\nmanifests: [a.yaml, m]\n"
 	take := func(text string, fresh bool) error {
 		f := parsed(t, dir, text)
-		return errors.Join(takeFile(c, f, fresh), copyManifests(f, p))
+		return errors.Join(applyOptions(c, UpOptions{File: f}, settings.New), takeFile(c, f, fresh), copyManifests(f, p))
 	}
 	if err := take(full, true); err != nil {
 		t.Fatal(err)
@@ -182,7 +193,9 @@ func TestFileSettings(t *testing.T) {
 	if !slices.Equal(c.LoadBalancerPools, []string{"192.0.2.240-192.0.2.250"}) {
 		t.Errorf("pools %v", c.LoadBalancerPools)
 	}
-	if err := takeFile(c, parsed(t, dir, "network: {loadBalancerPools: [192.0.2.240-192.0.2.250, 192.0.2.0/24]}\n"), false); err == nil || !strings.Contains(err.Error(), "network.loadBalancerPools[1]: it overlaps") {
+	overlapping := *c
+	overlapping.LoadBalancerPools = []string{"192.0.2.240-192.0.2.250", "192.0.2.0/24"}
+	if err := checkControlPlane(&overlapping, c, p); err == nil || !strings.Contains(err.Error(), "--load-balancer-pool=192.0.2.0/24: ") {
 		t.Errorf("pools that overlap: %v", err)
 	}
 	if !c.PodNetwork.NoPolicy {
@@ -197,7 +210,7 @@ func TestFileSettings(t *testing.T) {
 	if got := files(); got != "cluster-file/00-a.yaml cluster-file/01-m/b/c.json" {
 		t.Errorf("manifests %s", got)
 	}
-	if c.Settings(config.ControlPlane) == plain[config.ControlPlane] || c.Settings(config.Node) == plain[config.Node] {
+	if settings.OfControlPlane(c) == plain[config.ControlPlane] || settings.OfNode(c.Node(), c) == plain[config.Node] {
 		t.Error("nothing starts again")
 	}
 	c.Nodes[0].Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
@@ -209,11 +222,11 @@ func TestFileSettings(t *testing.T) {
 	if err := os.WriteFile(own, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	before := c.Settings(config.Node)
-	if err := take("name: c\n", false); err != nil || c.Settings(config.Node) != before || len(c.Ports) != 1 || files() != "cluster-file/00-a.yaml cluster-file/01-m/b/c.json own.yaml" {
+	before := settings.OfNode(c.Node(), c)
+	if err := take("name: c\n", false); err != nil || settings.OfNode(c.Node(), c) != before || len(c.Ports) != 1 || files() != "cluster-file/00-a.yaml cluster-file/01-m/b/c.json own.yaml" {
 		t.Errorf("what is left out does not stay: %v, %v, %s", err, c.Ports, files())
 	}
-	if err := take("ports: []\nnetwork: {loadBalancerPools: []}\napiServer: {extraArgs: {}}\nmanifests: [m]\n", false); err != nil || len(c.Ports) != 0 || c.Settings(config.ControlPlane) != plain[config.ControlPlane] || files() != "cluster-file/00-m/b/c.json own.yaml" {
+	if err := take("ports: []\nnetwork: {loadBalancerPools: []}\napiServer: {extraArgs: {}}\nmanifests: [m]\n", false); err != nil || len(c.Ports) != 0 || settings.OfControlPlane(c) != plain[config.ControlPlane] || files() != "cluster-file/00-m/b/c.json own.yaml" {
 		t.Errorf("%v, %v, %s", err, c.Ports, files())
 	}
 }

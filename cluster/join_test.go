@@ -110,7 +110,7 @@ func TestJoinAgain(t *testing.T) {
 	if err == nil {
 		t.Fatal("a certificate that has ended is taken for good")
 	}
-	for _, want := range []string{`certificate of node "one" ended at 20`, "skiff token create", "skiff agent --token TOKEN --data-dir " + o.Dir} {
+	for _, want := range []string{`certificate of node "one" expired at 20`, "skiff token create", "skiff agent --token TOKEN --data-dir " + o.Dir} {
 		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%q, without %q or in several lines", err, want)
 		}
@@ -162,14 +162,14 @@ func TestJoinRefused(t *testing.T) {
 		{"no server", func(o *join.JoinOptions) { o.Server = "" }, []string{"--server is required"}},
 		{"no hash", func(o *join.JoinOptions) { o.Token = good.Bearer() }, []string{"no hash of the cluster's CA", "--ca-cert-hash"}},
 		{"two hashes", func(o *join.JoinOptions) { o.CAHash = "sha256:" + other }, []string{"--ca-cert-hash differs"}},
-		{"bad hash", func(o *join.JoinOptions) { o.CAHash = "sha1:00" }, []string{"--ca-cert-hash is no hash"}},
-		{"wrong CA", func(o *join.JoinOptions) { o.Token = good.Bearer() + "@sha256:" + other }, []string{"another CA than the token says", good.CAHash, "skiff token create"}},
+		{"bad hash", func(o *join.JoinOptions) { o.CAHash = "sha1:00" }, []string{"--ca-cert-hash is not a hash"}},
+		{"wrong CA", func(o *join.JoinOptions) { o.Token = good.Bearer() + "@sha256:" + other }, []string{"a CA that does not match the token", good.CAHash, "skiff token create"}},
 		{"wrong secret", func(o *join.JoinOptions) { o.Token = good.ID + ".0000000000000000@" + good.CAHash }, []string{"does not know the token", "skiff token create"}},
 		{"unknown token", func(o *join.JoinOptions) { o.Token = "zzzzzz.0123456789abcdef@" + good.CAHash }, []string{"does not know the token", "skiff token create"}},
 		{"unknown token and no hash", func(o *join.JoinOptions) { o.Token, o.SkipCA = "zzzzzz.0123456789abcdef", true }, []string{"does not know the token"}},
 		{"wrong secret and no hash", func(o *join.JoinOptions) { o.Token, o.SkipCA = good.ID+".0000000000000000", true }, []string{"does not know the"}},
 		{"name taken", func(o *join.JoinOptions) { o.NodeName = "live" }, []string{`"live" is taken`, "--node-name", "kubectl delete node live"}},
-		{"bad name", func(o *join.JoinOptions) { o.NodeName = "No" }, []string{`--node-name "No"`}},
+		{"bad name", func(o *join.JoinOptions) { o.NodeName = "No" }, []string{`--node-name: "No"`}},
 		{"no such address", func(o *join.JoinOptions) { o.NodeIPs = []netip.Addr{netip.MustParseAddr("203.0.113.9")} }, []string{"--node-ip 203.0.113.9", "no such address"}},
 		{"not the certificate's name", func(o *join.JoinOptions) { o.Server = fmt.Sprintf("https://127.0.0.2:%d", s.APIPort) }, []string{"not for that name", "--tls-san"}},
 		{"a cluster's directory", func(o *join.JoinOptions) { o.Dir = s.paths.Dir }, []string{"holds a cluster of its own"}},
@@ -268,8 +268,8 @@ func TestJoinDistrusts(t *testing.T) {
 	now := time.Now()
 	for _, c := range []struct{ name, server, want string }{
 		{"its CA, copied, but not its key", impostor(t, info, sign(foreign, now), ""), "not signed by the cluster's CA"},
-		{"certificate that has ended", impostor(t, info, sign(own, now.Add(-3*time.Hour)), ""), "set the clock right"},
-		{"certificate that is not good yet", impostor(t, info, sign(own, now.Add(3*time.Hour)), ""), "set the clock right"},
+		{"certificate that has ended", impostor(t, info, sign(own, now.Add(-3*time.Hour)), ""), "correct the clock"},
+		{"certificate that is not good yet", impostor(t, info, sign(own, now.Add(3*time.Hour)), ""), "correct the clock"},
 		{"another clock", impostor(t, info, sign(own, now), now.Add(-time.Hour).UTC().Format(http.TimeFormat)), "ahead of the server's"},
 		{"no TLS", plain(t), "does not speak TLS"},
 	} {

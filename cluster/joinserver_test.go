@@ -52,7 +52,7 @@ func newServer(t *testing.T, change func(*config.Config)) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	group, err := controlplane.New(c, p, creds, func(*controlplane.APIServerConfig, map[string][]string) error { return nil }, slog.New(slog.DiscardHandler))
+	group, err := controlplane.New(c, p, creds, controlplane.Args{APIServer: func(*controlplane.APIServerConfig, map[string][]string) error { return nil }}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

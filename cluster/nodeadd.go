@@ -60,7 +60,7 @@ func AddNode(ctx context.Context, o AddNodeOptions) (string, error) {
 	}
 	// Another machine may have joined under this name.
 	if _, err := client.CoreV1().Nodes().Get(ctx, o.Node.Name, metav1.GetOptions{}); err == nil {
-		return "", fmt.Errorf("node name %s: taken by a node that the cluster has; choose another, or take that one away first: kubectl delete node %s", o.Node.Name, o.Node.Name)
+		return "", fmt.Errorf("node name %s: taken by an existing node; choose another, or delete that node first: kubectl delete node %s", o.Node.Name, o.Node.Name)
 	} else if !apierrors.IsNotFound(err) {
 		return "", fmt.Errorf("look for node %s: %w", o.Node.Name, err)
 	}
@@ -104,7 +104,7 @@ type NodeStatus struct {
 func Nodes(ctx context.Context, dir string) ([]NodeStatus, error) {
 	c, err := config.Load(dir)
 	if err != nil {
-		return nil, fmt.Errorf("no cluster in %s; start one with skiff up, or name one with --name or --data-dir", dir)
+		return nil, fmt.Errorf("no cluster in %s; start one with skiff up, or select one with --name or --data-dir", dir)
 	}
 	p := config.Paths{Dir: dir}
 	first := NodeStatus{Name: c.NodeName, Addresses: config.AddressStrings(c.Node().NodeIPs), Place: "host", Ready: "-"}

@@ -22,7 +22,7 @@ const maxNodes = 253
 // growNodes makes it a cluster of n nodes in all, further ones named after the first.
 func growNodes(c *config.Config, n int) error {
 	if have := 1 + len(c.Staying()); n < have {
-		return fmt.Errorf("--nodes %d: the cluster has %d; take some away with skiff node rm (skiff node ls shows them)", n, have)
+		return fmt.Errorf("--nodes %d: the cluster has %d; remove nodes with skiff node rm (skiff node ls shows them)", n, have)
 	}
 	for 1+len(c.Staying()) < n {
 		c.Nodes = append(c.Nodes, config.NodeSpec{Name: freeNodeName(c)})
@@ -45,7 +45,7 @@ func placeNodes(c *config.Config, p config.Paths, taken []hostnet.Claim) error {
 		return nil
 	}
 	if len(c.Nodes) > maxNodes {
-		return fmt.Errorf("%d further nodes: their link has addresses for %d", len(c.Nodes), maxNodes)
+		return fmt.Errorf("%d additional nodes exceed the limit of %d per host", len(c.Nodes), maxNodes)
 	}
 	if len(c.NodeSubnets) == 0 {
 		var err error
@@ -88,13 +88,14 @@ func changing(p config.Paths) (release func(), err error) {
 	if err := os.MkdirAll(p.Run(), 0o755); err != nil {
 		return nil, fmt.Errorf("--data-dir: %w", err)
 	}
-	path := filepath.Join(p.Run(), "change.lock")
-	lock, err := process.Lock(path)
+	lock, err := process.Lock(changeLock(p))
 	if errors.Is(err, process.ErrRunning) {
-		return nil, fmt.Errorf("another skiff changes the cluster in %s just now: %w; try again when it is done", p.Dir, err)
+		return nil, fmt.Errorf("another skiff command is changing the cluster in %s: %w; try again when it is done", p.Dir, err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return func() { _ = lock.Close() }, nil // the kernel lets go of it in any case
 }
+
+func changeLock(p config.Paths) string { return filepath.Join(p.Run(), "change.lock") }

@@ -126,7 +126,7 @@ func equip(c *config.Config, p config.Paths, s config.NodeSpec) error {
 	own, n := p.NodeDir(s.Name), c.FurtherNode(s)
 	for _, dir := range []string{own.Dir, own.NodePKI(), own.Run()} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("make data directory of node %s: %w", s.Name, err)
+			return fmt.Errorf("create data directory of node %s: %w", s.Name, err)
 		}
 	}
 	if err := config.WriteIfChanged(own.NodeCA(), ca.Cert, 0o644); err != nil {

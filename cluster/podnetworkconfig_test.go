@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/network/routes"
 )
 
@@ -22,14 +23,16 @@ func TestPodNetworkChange(t *testing.T) {
 		{config.PodNetworkChange{Mode: text("vxlan"), CNIConfDir: text(""), CNIBinDirs: []string{"/bin"}}, config.PodNetworkConfig{Mode: routes.Always, CNIBinDirs: []string{"/bin"}}, ""},
 		{config.PodNetworkChange{Policy: &off}, config.PodNetworkConfig{Mode: routes.Never, CNIConfDir: "/old", NoPolicy: true}, ""},
 		{config.PodNetworkChange{ProxyMode: text("iptables")}, config.PodNetworkConfig{Mode: routes.Never, CNIConfDir: "/old", ProxyMode: config.ProxyIPTables}, ""},
-		{config.PodNetworkChange{ProxyMode: text("userspace")}, config.PodNetworkConfig{}, `--proxy-mode: "userspace" is no mode of a proxy; there are nftables, iptables, ipvs`},
-		{config.PodNetworkChange{Mode: text("")}, config.PodNetworkConfig{}, `--pod-network=: must be auto, vxlan or routes`},
-		{config.PodNetworkChange{Mode: text("host-gw")}, config.PodNetworkConfig{}, `--pod-network=host-gw: must be auto`},
-		{config.PodNetworkChange{CNIConfDir: text("net.d")}, config.PodNetworkConfig{}, "--cni-conf-dir=net.d: must be absolute"},
-		{config.PodNetworkChange{CNIBinDirs: []string{"/a", "b"}}, config.PodNetworkConfig{}, "--cni-bin-dir=b: must be absolute"},
+		{config.PodNetworkChange{ProxyMode: text("userspace")}, config.PodNetworkConfig{}, `--proxy-mode: unknown value "userspace"`},
+		{config.PodNetworkChange{Mode: text("host-gw")}, config.PodNetworkConfig{}, `--pod-network: unknown value "host-gw"`},
+		{config.PodNetworkChange{CNIConfDir: text("net.d")}, config.PodNetworkConfig{}, `--cni-conf-dir: "net.d" must be an absolute path`},
+		{config.PodNetworkChange{CNIBinDirs: []string{"/a", "b"}}, config.PodNetworkConfig{}, `--cni-bin-dir: "b" must be an absolute path`},
 	} {
-		c := config.PodNetworkConfig{Mode: routes.Never, CNIConfDir: "/old"}
-		changed, err := c.Change(test.to)
+		before := baseConfig()
+		before.PodNetwork = config.PodNetworkConfig{Mode: routes.Never, CNIConfDir: "/old"}
+		after := *before
+		err := applyOptions(&after, UpOptions{PodNetwork: test.to}, settings.InUse)
+		c, changed := after.PodNetwork, restarted(before, &after) != 0
 		if test.err != "" {
 			if err == nil || !strings.Contains(err.Error(), test.err) {
 				t.Errorf("%+v: error is %v, want %s", test.to, err, test.err)

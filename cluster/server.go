@@ -4,20 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"os"
-	"slices"
-	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
-	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
-	"github.com/skiff-k8s/skiff/cluster/internal/join"
 	"github.com/skiff-k8s/skiff/cluster/process"
 )
 
@@ -37,63 +30,6 @@ type Reach struct {
 	SigningDuration time.Duration
 }
 
-// minSigning is the shortest life of certificates that nodes can live with.
-const minSigning = 10 * time.Minute
-
-// takeReach makes it the cluster's.
-func takeReach(c *config.Config, r Reach, p config.Paths) error {
-	before := *c
-	if r.NodeName != "" && r.NodeName != c.NodeName {
-		if errs := validation.IsDNS1123Subdomain(r.NodeName); len(errs) > 0 {
-			return fmt.Errorf("--node-name %q: %s", r.NodeName, strings.Join(errs, "; "))
-		}
-		if _, err := os.Stat(p.Etcd()); err == nil || !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("--node-name %q: this cluster's node is %q, and its name is not changed; leave it out", r.NodeName, c.NodeName)
-		}
-		c.NodeName = r.NodeName
-	}
-	if len(r.NodeIPs) > 0 {
-		n := c.Node()
-		if err := join.FollowAddresses(n, r.NodeIPs); err != nil {
-			return err
-		}
-		if err := hostnet.SetNodeIPs(c, n.NodeIPs); err != nil {
-			return err
-		}
-	}
-	if r.Advertise.IsValid() {
-		c.AdvertiseAddress = r.Advertise
-	}
-	if r.Endpoint != "" {
-		endpoint, err := config.ParseEndpoint(r.Endpoint, c.APIPort)
-		if err != nil {
-			return err
-		}
-		if c.Joined != nil && endpoint != c.ControlPlaneEndpoint {
-			return fmt.Errorf("--control-plane-endpoint=%s: the cluster that this machine joined has %s; leave it out", r.Endpoint, c.ControlPlaneEndpoint)
-		}
-		c.ControlPlaneEndpoint = endpoint
-	}
-	for _, s := range r.TLSSANs {
-		if _, err := netip.ParseAddr(s); err != nil && len(validation.IsDNS1123Subdomain(strings.TrimPrefix(s, "*."))) > 0 {
-			return fmt.Errorf("--tls-san %q is neither a host name nor an address", s)
-		}
-	}
-	if r.TLSSANs != nil {
-		c.TLSSANs = r.TLSSANs
-	}
-	if r.SigningDuration != 0 {
-		if r.SigningDuration < minSigning {
-			return fmt.Errorf("--cluster-signing-duration=%s is too short for nodes to renew in time; give at least %s", r.SigningDuration, minSigning)
-		}
-		c.SigningDuration.Duration = r.SigningDuration
-	}
-	if before.SigningDuration == c.SigningDuration && before.NodeName == c.NodeName && slices.Equal(before.Node().NodeIPs, c.Node().NodeIPs) && before.AdvertiseAddress == c.AdvertiseAddress && before.ControlPlaneEndpoint == c.ControlPlaneEndpoint && slices.Equal(before.TLSSANs, c.TLSSANs) {
-		return nil
-	}
-	return c.Save(p.Dir)
-}
-
 // Token makes a bootstrap token of the cluster that is up.
 func (r *Running) Token(ctx context.Context, ttl time.Duration, description string) (admin.Token, error) {
 	cfg, err := admin.ClientConfig(r.Paths)
@@ -102,7 +38,7 @@ func (r *Running) Token(ctx context.Context, ttl time.Duration, description stri
 	}
 	client, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
-		return admin.Token{}, fmt.Errorf("make client: %w", err)
+		return admin.Token{}, fmt.Errorf("create client: %w", err)
 	}
 	return admin.CreateToken(ctx, client, r.Paths, ttl, description)
 }
@@ -117,4 +53,38 @@ func Halt(ctx context.Context, dir string) error {
 		}
 	}
 	return errors.Join(append(errs, process.Stop(ctx, p.Lock(config.Node), 20*time.Second), process.Stop(ctx, p.Lock(config.ControlPlane), 20*time.Second))...)
+}
+
+// serverToken is how long the join command holds that a server prints when it starts.
+const serverToken = 24 * time.Hour
+
+// RunServer starts a control plane and its node, prints the join command and supervises the
+// processes until ctx is done. It waits for an etcd quorum without a time limit. When it returns,
+// no process that it started is still running; containers keep running.
+func RunServer(ctx context.Context, o UpOptions) (err error) {
+	r := &Running{opts: o, awaitQuorum: true}
+	defer func() {
+		if ctx.Err() != nil {
+			err = nil // stopped on request
+		}
+		if r.launched.Load() {
+			err = errors.Join(err, Halt(context.WithoutCancel(ctx), o.Dir))
+		}
+	}()
+	if err := r.up(ctx); err != nil {
+		return err
+	}
+	if err := r.FollowFile(ctx); err != nil {
+		return err
+	}
+	token, err := r.Token(ctx, serverToken, "printed by skiff server when it started")
+	fmt.Fprintf(o.Progress, "cluster %q is up\n  export KUBECONFIG=%s\n", r.Config.Name, r.Paths.Kubeconfig())
+	if err != nil { // a full store or a failing webhook can be fixed only while the cluster runs
+		fmt.Fprintf(o.Progress, "warning: no join token was created: %v\n", err)
+	} else {
+		fmt.Fprintf(o.Progress, "other machines join with (valid for %s; see skiff token create):\n  %s\n", serverToken, JoinCommand(r.Config, token))
+	}
+	fmt.Fprintf(o.Progress, "Ctrl-C stops it; its containers keep running until skiff down --data-dir %s\n", o.Dir)
+	r.launched.Store(true) // from here on it also owns the processes that were already running
+	return r.Supervise(ctx)
 }

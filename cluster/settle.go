@@ -11,6 +11,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/check"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/host/netlink"
 )
 
@@ -18,9 +19,6 @@ import (
 // there it finds out whether another that runs is in its way. It returns what others have.
 func settle(c *config.Config, o UpOptions, fresh, running bool) ([]hostnet.Claim, error) {
 	if !fresh {
-		if err := refuseOther(c, o.Wanted); err != nil {
-			return nil, err
-		}
 		if !running {
 			if err := inTheWay(c, o.Dir); err != nil {
 				return nil, err
@@ -32,26 +30,11 @@ func settle(c *config.Config, o UpOptions, fresh, running bool) ([]hostnet.Claim
 	if err != nil {
 		return nil, err
 	}
-	return taken, choose(c, o.Wanted, o.Reach.NodeIPs, taken)
-}
-
-// refuseOther says that what a cluster was made with stays.
-func refuseOther(c *config.Config, w config.Wanted) error {
-	for _, x := range []struct {
-		flag       string
-		set        bool
-		have, want string
-	}{
-		{"--api-port", w.APIPort != 0, fmt.Sprint(c.APIPort), fmt.Sprint(w.APIPort)},
-		{"--kubelet-port", w.KubeletPort != 0, fmt.Sprint(c.KubeletPort), fmt.Sprint(w.KubeletPort)},
-		{"--pod-cidr", len(w.PodCIDRs) > 0, config.CIDRList(c.PodCIDRs), config.CIDRList(w.PodCIDRs)},
-		{"--service-cidr", len(w.ServiceCIDRs) > 0, config.CIDRList(c.ServiceCIDRs), config.CIDRList(w.ServiceCIDRs)},
-	} {
-		if x.set && x.have != x.want {
-			return fmt.Errorf("%s=%s: cluster %q was made with %s, which stays; leave it out, or make another cluster with --name", x.flag, x.want, c.Name, x.have)
-		}
-	}
-	return nil
+	g := o.Settings
+	return taken, choose(c, config.Wanted{
+		APIPort: settings.APIPort.In(g), KubeletPort: settings.KubeletPort.In(g),
+		PodCIDRs: settings.PodCIDRs.In(g), ServiceCIDRs: settings.ServiceCIDRs.In(g),
+	}, settings.NodeIPs.In(g), taken)
 }
 
 // choose decides ranges and ports of a new cluster.
@@ -79,9 +62,9 @@ func choose(c *config.Config, w config.Wanted, nodeIPs []netip.Addr, taken []hos
 				return err
 			}
 		} else if t, clash := hostnet.Listening(x.want, taken); clash {
-			return fmt.Errorf("%s=%d is a port of %s; choose another, or leave it out", x.flag, x.want, t.Who)
+			return fmt.Errorf("%s=%d is a port of %s; choose another, or remove the setting", x.flag, x.want, t.Who)
 		} else if err := check.PortFree(x.want); err != nil && !x.lacking {
-			return fmt.Errorf("%s=%d: port %d: %w (stop what listens there: ss -ltnp 'sport = :%d'), choose another, or leave it out", x.flag, x.want, x.want, err, x.want)
+			return fmt.Errorf("%s=%d: port %d: %w (stop the process that listens on it: ss -ltnp 'sport = :%d'), choose another, or remove the setting", x.flag, x.want, x.want, err, x.want)
 		} else {
 			*x.out = x.want
 		}
@@ -118,7 +101,7 @@ func inTheWay(c *config.Config, dir string) error {
 				continue // ports are looked at where they are listened on
 			}
 			if t, clash := hostnet.Overlapping(mine.CIDR, hostnet.Claims(o.Config)); clash {
-				return fmt.Errorf("range %s of cluster %q overlaps %s of cluster %q, which runs; end that one first: skiff down --data-dir %s", mine.CIDR, c.Name, t.CIDR, o.Name, o.Dir)
+				return fmt.Errorf("range %s of cluster %q overlaps %s of cluster %q, which is running; stop it first: skiff down --data-dir %s", mine.CIDR, c.Name, t.CIDR, o.Name, o.Dir)
 			}
 		}
 	}
@@ -144,17 +127,17 @@ func noteElsewhere(c *config.Config, dir string) error {
 		return nil
 	}
 	if err := os.MkdirAll(hostnet.ClustersElsewhere, 0o755); err != nil {
-		return fmt.Errorf("note where the cluster is: %w", err)
+		return fmt.Errorf("register the data directory: %w", err)
 	}
 	link := filepath.Join(hostnet.ClustersElsewhere, c.ID+hostnet.NoteSuffix())
 	if to, err := os.Readlink(link); err == nil && to == dir {
 		return nil
 	}
 	if err := os.Remove(link); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("note where the cluster is: %w", err)
+		return fmt.Errorf("register the data directory: %w", err)
 	}
 	if err := os.Symlink(dir, link); err != nil {
-		return fmt.Errorf("note where the cluster is: %w", err)
+		return fmt.Errorf("register the data directory: %w", err)
 	}
 	return nil
 }
@@ -166,14 +149,14 @@ func forgetElsewhere(id string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("forget where the cluster is: %w", err)
+		return fmt.Errorf("unregister the data directory: %w", err)
 	}
 	var errs []error
 	for _, e := range entries {
 		link := filepath.Join(hostnet.ClustersElsewhere, e.Name())
 		if _, err := os.Stat(filepath.Join(link, "cluster.json")); strings.HasPrefix(e.Name(), id) || errors.Is(err, os.ErrNotExist) {
 			if err := os.Remove(link); err != nil && !errors.Is(err, os.ErrNotExist) {
-				errs = append(errs, fmt.Errorf("forget where the cluster is: %w", err))
+				errs = append(errs, fmt.Errorf("unregister the data directory: %w", err))
 			}
 		}
 	}

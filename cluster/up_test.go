@@ -75,13 +75,9 @@ func TestRefusedSettingsLeaveNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "d")
-			c, fresh, err := config.LoadOrNew("one", dir)
-			if err != nil || !fresh {
-				t.Fatal(fresh, err)
-			}
-			o.Dir = dir
-			if err := update(c, config.Paths{Dir: dir}, o, true, nil); err == nil {
-				t.Fatal("taken")
+			o.Name, o.Dir, o.Progress = "one", dir, io.Discard
+			if _, err := Up(t.Context(), o); err == nil || !strings.HasPrefix(err.Error(), "--") {
+				t.Fatalf("got %v, want an error that names a flag", err)
 			}
 			if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the data directory is there (%v)", err)

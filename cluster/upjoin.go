@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/join"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 )
 
 // joinControlPlane makes the data directory of a further control plane; one that has joined is
@@ -23,7 +25,7 @@ func (o *UpOptions) joinControlPlane(ctx context.Context, s *steps) error {
 	c, err := config.Load(o.Dir)
 	switch {
 	case err == nil && c.Joined == nil && o.Join.Given():
-		return fmt.Errorf("--data-dir %s holds a control plane that others join; use another directory to join one, or leave out --server, --token and --certificate-key", o.Dir)
+		return fmt.Errorf("--data-dir %s holds the first control plane of a cluster; use another directory to join one, or remove --server, --token and --certificate-key", o.Dir)
 	case err == nil || !o.Join.Given():
 		return nil
 	case !errors.Is(err, fs.ErrNotExist):
@@ -39,7 +41,7 @@ func (o *UpOptions) joinControlPlane(ctx context.Context, s *steps) error {
 func (o *UpOptions) newJoined(ctx context.Context) (*config.Config, error) {
 	j := o.Join
 	if j.CertificateKey == "" {
-		return nil, errors.New("--certificate-key is required: skiff token create --control-plane prints it on a control plane (a node alone joins with skiff agent)")
+		return nil, errors.New("--certificate-key is required: skiff token create --control-plane prints it on a control plane (worker nodes join with skiff agent)")
 	}
 	key, err := certs.ParseKey(j.CertificateKey)
 	if err != nil {
@@ -65,17 +67,15 @@ func (o *UpOptions) newJoined(ctx context.Context) (*config.Config, error) {
 		Host: server, UserAgent: "skiff", BearerToken: token.Bearer(), TLSClientConfig: rest.TLSClientConfig{CAData: ca}, Timeout: time.Minute,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("make client: %w", err)
+		return nil, fmt.Errorf("create client: %w", err)
 	}
 	c, err := config.NewConfig(o.Name)
 	if err != nil {
 		return nil, err
 	}
-	if o.Reach.NodeName != "" {
-		c.NodeName = o.Reach.NodeName
-	}
-	if len(o.Reach.NodeIPs) > 0 {
-		c.NodeIPs = o.Reach.NodeIPs
+	c.NodeName = cmp.Or(settings.NodeName.In(o.Settings), c.NodeName)
+	if ips := settings.NodeIPs.In(o.Settings); len(ips) > 0 {
+		c.NodeIPs = ips
 	} else if a, err := join.AddressTowards(server); err == nil {
 		c.NodeIPs[0] = a
 	}
@@ -87,12 +87,13 @@ func (o *UpOptions) newJoined(ctx context.Context) (*config.Config, error) {
 		return nil, join.Explain(server, err)
 	}
 	if mine, err := admin.CAHashes(bundle.Files["ca.crt"]); err != nil || token.CAHash != "" && mine[0] != token.CAHash {
-		return nil, fmt.Errorf("the cluster's keys in Secret kube-system/%s are not of the CA that the token says; make a new command: skiff token create --control-plane", certs.SecretName)
+		return nil, fmt.Errorf("the cluster's keys in Secret kube-system/%s do not match the token's CA; create a new join command: skiff token create --control-plane", certs.SecretName)
 	}
-	if err := join.ReadJoin(ctx, c, client, ca, bundle.Settings); err != nil {
+	shared, err := join.ReadJoin(ctx, c, client, ca, bundle.Settings)
+	if err != nil {
 		return nil, join.Explain(server, err)
 	}
-	if err := takeJoined(c, *o); err != nil {
+	if err := takeJoined(c, *o, shared); err != nil {
 		return nil, err
 	}
 	if err := bundle.Write((config.Paths{Dir: o.Dir}).PKI()); err != nil {
@@ -101,23 +102,31 @@ func (o *UpOptions) newJoined(ctx context.Context) (*config.Config, error) {
 	return c, c.Save(o.Dir) // last: it makes the directory a control plane's
 }
 
-// takeJoined checks what the user says against the cluster.
-func takeJoined(c *config.Config, o UpOptions) error {
-	if o.Reach.Endpoint != "" {
-		if got, err := config.ParseEndpoint(o.Reach.Endpoint, c.APIPort); err != nil {
-			return err
-		} else if got != c.ControlPlaneEndpoint {
-			return fmt.Errorf("--control-plane-endpoint=%s: the cluster has %s; leave it out", o.Reach.Endpoint, c.ControlPlaneEndpoint)
-		}
+// takeJoined gives a joining control plane the cluster's settings and its own, if they agree.
+func takeJoined(c *config.Config, o UpOptions, shared settings.Shared) error {
+	switch external := len(settings.EtcdServers.In(o.Settings)) > 0; {
+	case c.Etcd == nil && external:
+		return errors.New("--etcd-servers: this cluster uses the embedded etcd; remove the setting")
+	case c.Etcd != nil && !external:
+		return fmt.Errorf("this cluster uses an external etcd: set --etcd-servers %s, and --etcd-cafile, --etcd-certfile and --etcd-keyfile as on the other control planes", strings.Join(c.Etcd.Servers, ","))
+	case external:
+		c.Etcd = &config.ExternalEtcd{Prefix: c.Etcd.Prefix} // its files are on another machine
 	}
-	switch {
-	case c.Etcd == nil && o.Etcd != nil:
-		return errors.New("--etcd-servers: this cluster's control planes are etcd's members themselves; leave it out")
-	case c.Etcd != nil && o.Etcd == nil:
-		return fmt.Errorf("this cluster keeps its state in an external etcd: give --etcd-servers %s, and --etcd-cafile, --etcd-certfile and --etcd-keyfile as on the other control planes", strings.Join(c.Etcd.Servers, ","))
-	case c.Etcd != nil:
-		c.Etcd = o.Etcd
+	before, p := *c, config.Paths{Dir: o.Dir}
+	if err := o.Settings.Apply(c, settings.New); err != nil {
+		return err
 	}
-	n := c.Node()
-	return join.CheckNode(n)
+	if err := shared.Inherit(c, p, settings.ControlPlanes, o.Settings); err != nil {
+		return err
+	}
+	if err := checkControlPlane(c, &before, p); err != nil {
+		return err
+	}
+	// What this machine overrides while joining is not a change to the whole cluster.
+	own, err := settings.Share(c, settings.Cluster)
+	if err != nil {
+		return err
+	}
+	c.Synced = own.Values
+	return join.CheckNode(c.Node())
 }

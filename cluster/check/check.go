@@ -56,12 +56,12 @@ func Host(c Config) []Requirement {
 		{"nftables", nftables(), "modprobe nf_tables nft_chain_nat nft_numgen nft_fib_ipv4, or use a kernel with CONFIG_NF_TABLES and CONFIG_NFT_NAT"},
 		{"bridge and veth", links(), "modprobe bridge veth, or use a kernel with CONFIG_BRIDGE and CONFIG_VETH"},
 		{"forwarding", writable("/proc/sys/net/ipv4/ip_forward"), "mount /proc/sys read-write"},
-		{"an address", address(), "give this host's link an address: ip addr add …"},
+		{"an address", address(), "add an address to a network interface: ip addr add …"},
 		{"disk space", diskSpace(c.DataDir), "free some space, or choose another --data-dir"},
 	}
 	for _, p := range c.Ports {
 		out = append(out, Requirement{fmt.Sprintf("port %d", p), PortFree(p),
-			fmt.Sprintf("stop what listens there: ss -ltnp 'sport = :%d'", p)})
+			fmt.Sprintf("stop the process that listens on it: ss -ltnp 'sport = :%d'", p)})
 	}
 	return out
 }
@@ -104,7 +104,7 @@ func isRoot() error {
 			}
 		}
 		if len(missing) > 0 {
-			return fmt.Errorf("lacks %s", strings.Join(missing, ", "))
+			return fmt.Errorf("missing %s", strings.Join(missing, ", "))
 		}
 	}
 	return nil
@@ -127,7 +127,7 @@ func filesystem(name string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the kernel does not know %s", name)
+	return fmt.Errorf("the kernel does not support %s", name)
 }
 
 func namespaces() error {
@@ -148,7 +148,7 @@ func cgroups() error {
 		needs = append(needs, "io")
 		for _, n := range needs {
 			if !contains(have, n) {
-				return fmt.Errorf("cgroup v2 lacks the %s controller", n)
+				return fmt.Errorf("cgroup v2 is missing the %s controller", n)
 			}
 		}
 		return nil

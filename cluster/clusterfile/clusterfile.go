@@ -1,12 +1,13 @@
 // Package clusterfile reads cluster.yaml, the file that says what a cluster of `skiff up -f` is
 // like (docs/cluster-file.md).
 //
-// Pure: bytes in, a checked File out. It is strict: what it does not know or what has another type is an
-// error that says file, line and field. Must not: look at disks, hosts or clusters.
+// Parse is pure: bytes in, a checked File out. It is strict: what it does not know or what has another type is an
+// error that says file, line and field. Must not: look at hosts or clusters.
 package clusterfile
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net/netip"
 	"path/filepath"
@@ -103,7 +104,7 @@ type Auth struct {
 
 // Parse reads and checks a file. The error is one line.
 func Parse(name string, data []byte) (*File, error) {
-	d := &decoder{file: name, lines: map[string]int{}}
+	d := &decoder{file: name, lines: map[string]int{}, shapes: declaredFields(), declared: map[string]reflect.Value{}}
 	root, err := d.parse(data)
 	if err != nil {
 		return nil, err
@@ -113,6 +114,15 @@ func Parse(name string, data []byte) (*File, error) {
 		return nil, err
 	}
 	return f, f.check()
+}
+
+// Read is Parse for a stream. It stops reading at the size limit.
+func Read(name string, r io.Reader) (*File, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxSize+1))
+	if err != nil {
+		return nil, fmt.Errorf("cluster file: %w", err)
+	}
+	return Parse(name, data)
 }
 
 // Errorf is an error at a field, for what only others can check.
@@ -145,13 +155,10 @@ func (f *File) check() error {
 			return f.Errorf("name", "%q: %s", f.Name, strings.Join(errs, "; "))
 		}
 	}
-	for _, check := range []func() error{f.checkNodes, f.checkNetwork, f.checkPorts, f.checkRegistries} {
+	for _, check := range []func() error{f.checkNodes, f.checkNetwork, f.checkPorts, f.checkSettings} {
 		if err := check(); err != nil {
 			return err
 		}
-	}
-	if m := f.Network.ProxyMode; f.Has("network.proxyMode") && !slices.Contains(proxyModes, m) {
-		return f.Errorf("network.proxyMode", "%q: want %s", m, strings.Join(proxyModes, ", "))
 	}
 	for i, p := range f.Manifests {
 		if p == "" {
@@ -167,15 +174,13 @@ func (f *File) check() error {
 		path, values := "apiServer.extraArgs."+name, f.APIServer.ExtraArgs[name]
 		switch {
 		case name == "" || strings.HasPrefix(name, "-"):
-			return f.Errorf(path, "give the flag without its dashes")
+			return f.Errorf(path, "write the flag without its dashes")
 		case len(values) == 0:
 			return f.Errorf(path, "%s", errValues)
 		}
 	}
 	return nil
 }
-
-var proxyModes = []string{"nftables", "iptables", "ipvs"}
 
 // maxCount bounds a slip of the keyboard; a host's link has room for no more nodes.
 const maxCount = 253
@@ -192,7 +197,7 @@ func (f *File) checkNodes() error {
 				return f.Errorf(path+".name", "%q: %s", n.Name, strings.Join(errs, "; "))
 			}
 			if other, ok := names[n.Name]; ok {
-				return f.Errorf(path+".name", "%s is the name of %s too", n.Name, other)
+				return f.Errorf(path+".name", "%s is already the name of %s", n.Name, other)
 			}
 			names[n.Name] = path
 		}
@@ -201,7 +206,7 @@ func (f *File) checkNodes() error {
 			case *n.Count < 1 || *n.Count > maxCount:
 				return f.Errorf(path+".count", "%d: want 1 to %d", *n.Count, maxCount)
 			case *n.Count > 1 && n.Name != "":
-				return f.Errorf(path+".count", "%d nodes cannot have one name; leave name or count out", *n.Count)
+				return f.Errorf(path+".count", "%d nodes cannot have one name; remove name or count", *n.Count)
 			}
 		}
 		for _, k := range slices.Sorted(maps.Keys(n.Labels)) {
@@ -251,12 +256,12 @@ func (f *File) checkNetwork() error {
 		cidrs []netip.Prefix
 	}{{"network.podCIDRs", f.Network.PodCIDRs}, {"network.serviceCIDRs", f.Network.ServiceCIDRs}} {
 		if f.Has(l.field) && len(l.cidrs) == 0 {
-			return f.Errorf(l.field, "is empty; leave the field out for the default")
+			return f.Errorf(l.field, "is empty; remove the field to use the default")
 		}
 		for i, p := range l.cidrs {
 			path := fmt.Sprintf("%s[%d]", l.field, i)
 			if p != p.Masked() {
-				return f.Errorf(path, "%s has bits beyond its prefix; write %s", p, p.Masked())
+				return f.Errorf(path, "%s has host bits set; write %s", p, p.Masked())
 			}
 			for _, o := range all {
 				if o.p.Overlaps(p) {
@@ -271,7 +276,7 @@ func (f *File) checkNetwork() error {
 	}
 	ips := f.Network.NodeIPs
 	if f.Has("network.nodeIPs") && len(ips) == 0 {
-		return f.Errorf("network.nodeIPs", "is empty; leave the field out for this host's address")
+		return f.Errorf("network.nodeIPs", "is empty; remove the field to use this host's address")
 	}
 	if len(ips) > 2 || len(ips) == 2 && ips[0].Is4() == ips[1].Is4() {
 		return f.Errorf("network.nodeIPs", "want one, or one IPv4 and one IPv6")
@@ -312,47 +317,8 @@ func (f *File) checkPorts() error {
 		for j, o := range f.Ports[:i] {
 			everywhere := !o.Listen.IsValid() || o.Listen.IsUnspecified() || !p.Listen.IsValid() || p.Listen.IsUnspecified()
 			if o.HostPort == p.HostPort && o.Protocol == p.Protocol && (everywhere || o.Listen == p.Listen) {
-				return f.Errorf(path+".hostPort", "%d/%s is ports[%d]'s too", p.HostPort, p.Protocol, j)
+				return f.Errorf(path+".hostPort", "%d/%s is already used by ports[%d]", p.HostPort, p.Protocol, j)
 			}
-		}
-	}
-	return nil
-}
-
-func (f *File) checkRegistries() error {
-	r := f.Registries
-	if r == nil {
-		return nil
-	}
-	host := func(path, h string) error {
-		if h == "" || strings.ContainsAny(h, "/ ") {
-			return f.Errorf(path, "%q: want a registry's host or host:port", h)
-		}
-		return nil
-	}
-	for i, h := range r.PlainHTTP {
-		if err := host(fmt.Sprintf("registries.plainHTTP[%d]", i), h); err != nil {
-			return err
-		}
-	}
-	for _, h := range slices.Sorted(maps.Keys(r.Mirrors)) {
-		path, urls := "registries.mirrors."+h, r.Mirrors[h]
-		if err := host(path, h); err != nil {
-			return err
-		}
-		for i, u := range urls {
-			if !strings.HasPrefix(u, "http://") && !strings.HasPrefix(u, "https://") {
-				return f.Errorf(fmt.Sprintf("%s[%d]", path, i), "%q: want http:// or https://", u)
-			}
-		}
-	}
-	for _, h := range slices.Sorted(maps.Keys(r.Auth)) {
-		path, a := "registries.auth."+h, r.Auth[h]
-		if err := host(path, h); err != nil {
-			return err
-		}
-		if a.Username == "" || a.Password == "" {
-			return f.Errorf(path, "username and password are both needed")
 		}
 	}
 	return nil

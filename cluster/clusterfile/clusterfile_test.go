@@ -21,10 +21,10 @@ func TestErrorsNameFileLineAndField(t *testing.T) {
 		{"another version", "apiVersion: v1\nkind: Cluster\n", `c.yaml:1: apiVersion: want skiff.dev/v1alpha1, not "v1"`},
 		{"another kind", "apiVersion: skiff.dev/v1alpha1\nkind: Pod\n", `c.yaml:2: kind: want Cluster, not "Pod"`},
 		{"no kind", "apiVersion: skiff.dev/v1alpha1\n", `c.yaml:1: kind: want Cluster, not ""`},
-		{"unknown field", head + "node: []\n", "c.yaml:3: node: there is no such field; there are apiServer, apiVersion, images,"},
-		{"unknown field within", head + "nodes:\n- name: a\n  label: {}\n", "c.yaml:5: nodes[0].label: there is no such field; there are count, labels, name, taints"},
-		{"a field twice", head + "name: a\nname: b\n", "c.yaml:4: name: is on line 3 already"},
-		{"no value", head + "name:\n", "c.yaml:3: name: has no value; leave the field out"},
+		{"unknown field", head + "node: []\n", "c.yaml:3: node: unknown field \"node\" (supported: apiServer, apiVersion, audit,"},
+		{"unknown field within", head + "nodes:\n- name: a\n  label: {}\n", "c.yaml:5: nodes[0].label: unknown field \"label\" (supported: count, labels, name, taints"},
+		{"a field twice", head + "name: a\nname: b\n", "c.yaml:4: name: is already set on line 3"},
+		{"no value", head + "name:\n", "c.yaml:3: name: has no value; set one or remove the field"},
 		{"a number for a string", head + "name: 1\n", "c.yaml:3: name: want a string, not the number 1; put it in quotes"},
 		{"a boolean for a label", head + "nodes:\n- labels:\n    a: true\n", "c.yaml:5: nodes[0].labels.a: want a string, not true; put it in quotes"},
 		{"a string for a number", head + "nodes:\n- count: two\n", `c.yaml:4: nodes[0].count: want a whole number, not the string "two"`},
@@ -32,11 +32,11 @@ func TestErrorsNameFileLineAndField(t *testing.T) {
 		{"a map for a list", head + "nodes: {}\n", "c.yaml:3: nodes: want a list, not a map"},
 		{"a list for a map", head + "network: []\n", "c.yaml:3: network: want a map, not a list"},
 		{"a number as key", head + "nodes: [{labels: {1: a}}]\n", "c.yaml:3: nodes[0].labels: want a string as key, not the number 1"},
-		{"a merge", head + "network: {<<: {podCIDRs: []}}\n", "c.yaml:3: network: want a string as key"},
+		{"a merge", head + "network: &n {<<: *n}\n", "c.yaml:3: network: too many aliases"},
 		{"name", head + "name: A_b\n", `c.yaml:3: name: "A_b": a lowercase RFC 1123 label`},
 		{"no nodes", head + "nodes: []\n", "c.yaml:3: nodes: is empty; the first node is this host"},
 		{"node name", head + "nodes:\n- name: -a\n", `c.yaml:4: nodes[0].name: "-a":`},
-		{"node name twice", head + "nodes:\n- name: a\n- name: a\n", "c.yaml:5: nodes[1].name: a is the name of nodes[0] too"},
+		{"node name twice", head + "nodes:\n- name: a\n- name: a\n", "c.yaml:5: nodes[1].name: a is already the name of nodes[0]"},
 		{"no count", head + "nodes: [{count: 0}]\n", "c.yaml:3: nodes[0].count: 0: want 1 to 253"},
 		{"one name for two", head + "nodes: [{count: 2, name: a}]\n", "c.yaml:3: nodes[0].count: 2 nodes cannot have one name"},
 		{"label", head + "nodes: [{labels: {\"a b\": c}}]\n", "c.yaml:3: nodes[0].labels.a b: "},
@@ -44,22 +44,22 @@ func TestErrorsNameFileLineAndField(t *testing.T) {
 		{"taint without key", head + "nodes:\n- taints:\n  - {effect: NoSchedule}\n", `c.yaml:5: nodes[0].taints[0].key: "": name part must be non-empty`},
 		{"taint twice", head + "nodes:\n- taints:\n  - {key: a, effect: NoSchedule}\n  - {key: a, value: b, effect: NoSchedule}\n", "c.yaml:6: nodes[0].taints[1]: a:NoSchedule is given twice"},
 		{"CIDR", head + "network: {podCIDRs: [10.0.0.0]}\n", `c.yaml:3: network.podCIDRs[0]: "10.0.0.0": `},
-		{"CIDR with host bits", head + "network: {podCIDRs: [10.0.0.1/16]}\n", "c.yaml:3: network.podCIDRs[0]: 10.0.0.1/16 has bits beyond its prefix; write 10.0.0.0/16"},
+		{"CIDR with host bits", head + "network: {podCIDRs: [10.0.0.1/16]}\n", "c.yaml:3: network.podCIDRs[0]: 10.0.0.1/16 has host bits set; write 10.0.0.0/16"},
 		{"CIDRs overlap", head + "network:\n  podCIDRs: [10.0.0.0/8]\n  serviceCIDRs:\n  - fd00::/108\n  - 10.96.0.0/16\n", "c.yaml:7: network.serviceCIDRs[1]: 10.96.0.0/16 overlaps 10.0.0.0/8 of network.podCIDRs[0]"},
 		{"two of a family", head + "network: {podCIDRs: [10.0.0.0/16, 10.1.0.0/16]}\n", "c.yaml:3: network.podCIDRs: want one, or one IPv4 and one IPv6"},
 		{"loopback", head + "network: {nodeIPs: [127.0.0.1]}\n", "c.yaml:3: network.nodeIPs[0]: 127.0.0.1: want an address"},
 		{"node among pods", head + "network: {nodeIPs: [10.1.0.1], podCIDRs: [10.0.0.0/8]}\n", "c.yaml:3: network.nodeIPs[0]: 10.1.0.1 is in 10.0.0.0/8 of network.podCIDRs[0]"},
-		{"proxy mode", head + "network: {proxyMode: userspace}\n", `c.yaml:3: network.proxyMode: "userspace": want nftables, iptables, ipvs`},
-		{"port", head + "apiServer: {port: 70000}\n", "c.yaml:3: apiServer.port: 70000 is no port"},
+		{"proxy mode", head + "network: {proxyMode: userspace}\n", `c.yaml:3: network.proxyMode: unknown value "userspace" (supported: nftables, iptables, ipvs)`},
+		{"port", head + "apiServer: {port: 70000}\n", "c.yaml:3: apiServer.port: 70000 is not a port"},
 		{"no port", head + "ports:\n- {hostPort: 80}\n", "c.yaml:4: ports[0]: nodePort is missing"},
-		{"port twice", head + "ports:\n- {hostPort: 80, nodePort: 30080, listenAddress: 127.0.0.1}\n- {hostPort: 80, nodePort: 30081}\n", "c.yaml:5: ports[1].hostPort: 80/TCP is ports[0]'s too"},
+		{"port twice", head + "ports:\n- {hostPort: 80, nodePort: 30080, listenAddress: 127.0.0.1}\n- {hostPort: 80, nodePort: 30081}\n", "c.yaml:5: ports[1].hostPort: 80/TCP is already used by ports[0]"},
 		{"protocol", head + "ports: [{hostPort: 80, nodePort: 1, protocol: tcp}]\n", `c.yaml:3: ports[0].protocol: "tcp": want TCP or UDP`},
 		{"address", head + "ports: [{hostPort: 80, nodePort: 1, listenAddress: localhost}]\n", `c.yaml:3: ports[0].listenAddress: "localhost": `},
-		{"flag with dashes", head + "apiServer: {extraArgs: {--profiling: false}}\n", "c.yaml:3: apiServer.extraArgs.--profiling: give the flag without its dashes"},
+		{"flag with dashes", head + "apiServer: {extraArgs: {--profiling: false}}\n", "c.yaml:3: apiServer.extraArgs.--profiling: write the flag without its dashes"},
 		{"flag's map", head + "apiServer: {extraArgs: {profiling: {}}}\n", "c.yaml:3: apiServer.extraArgs.profiling: want a value or a list of values"},
-		{"registry URL", head + "registries: {plainHTTP: [\"http://a:5000\"]}\n", `c.yaml:3: registries.plainHTTP[0]: "http://a:5000": want a registry's host or host:port`},
-		{"mirror", head + "registries: {mirrors: {docker.io: [a:5000]}}\n", `c.yaml:3: registries.mirrors.docker.io[0]: "a:5000": want http:// or https://`},
-		{"auth", head + "registries: {auth: {a: {username: u}}}\n", "c.yaml:3: registries.auth.a: username and password are both needed"},
+		{"registry URL", head + "registries: {plainHTTP: [\"http://a:5000\"]}\n", `c.yaml:3: registries.plainHTTP: "http://a:5000": want a registry's host or host:port`},
+		{"mirror", head + "registries: {mirrors: {docker.io: [a:5000]}}\n", `c.yaml:3: registries.mirrors: docker.io: "a:5000": want http:// or https://`},
+		{"auth", head + "registries: {auth: {a: {username: u}}}\n", "c.yaml:3: registries.auth: a: both a user name and a password are required"},
 		{"empty path", head + "manifests: [\"\"]\n", "c.yaml:3: manifests[0]: is empty"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -124,6 +124,9 @@ func TestDocumentation(t *testing.T) {
 			p, ft := join(path, name), typ.Field(i).Type
 			if !given[p] {
 				t.Errorf("no example has %s", p)
+			}
+			if _, declared := declaredFields()[p]; declared {
+				continue // docs/settings.md explains it
 			}
 			if doc := strings.NewReplacer("[]", "[]").Replace(p); !strings.Contains(string(text), "`"+doc+"`") {
 				t.Errorf("no line explains `%s`", doc)

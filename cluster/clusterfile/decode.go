@@ -1,16 +1,22 @@
 package clusterfile
 
 import (
+	"bytes"
+	"cmp"
 	"encoding"
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 )
 
 // maxSize bounds what is read; a file of a cluster has a few kilobytes.
@@ -20,6 +26,10 @@ const maxSize = 1 << 20
 type decoder struct {
 	file  string
 	lines map[string]int // by path
+	// shapes are the declared fields, and declared the values of those that File has no member for.
+	shapes   map[string]settings.Shape
+	declared map[string]reflect.Value
+	steps    int // entries visited, which aliases multiply
 }
 
 // fault is an error of the file: FILE:LINE: PATH: what.
@@ -27,7 +37,7 @@ func (d *decoder) fault(path string, line int, format string, args ...any) error
 	if path != "" {
 		path += ": "
 	}
-	return fmt.Errorf("%s:%d: %s%s", d.file, max(line, 1), path, fmt.Sprintf(format, args...))
+	return oneLine(fmt.Errorf("%s:%d: %s%s", d.file, max(line, 1), path, fmt.Sprintf(format, args...)))
 }
 
 // at is a fault at a path that was decoded, or else at what it is in.
@@ -42,37 +52,63 @@ func (d *decoder) at(path, format string, args ...any) error {
 	}
 }
 
+// place is FILE:LINE: PATH.
+func (d *decoder) place(path string) string { return strings.TrimSuffix(d.at(path, "").Error(), ": ") }
+
+// oneLine escapes the line breaks that a key or value brought into an error.
+func oneLine(err error) error { return errors.New(strings.ReplaceAll(err.Error(), "\n", `\n`)) }
+
 func parent(path string) string { return path[:max(strings.LastIndexAny(path, ".["), 0)] }
 
 var yamlError = regexp.MustCompile(`^(?:yaml: )?line (\d+): (.*)$`)
 
-// parse reads the one document of a file.
-func (d *decoder) parse(data []byte) (*yaml.Node, error) {
+// parse reads the one document of a file. Empty documents, as after a final ---, do not count.
+func (d *decoder) parse(data []byte) (root *yaml.Node, _ error) {
 	if len(data) > maxSize {
-		return nil, d.fault("", 1, "the file has %d KiB, more than %d", len(data)>>10, maxSize>>10)
+		return nil, d.fault("", 1, "the file is larger than the limit of %d MiB", maxSize>>20)
 	}
-	in := yaml.NewDecoder(strings.NewReader(string(data)))
-	var doc yaml.Node
-	if err := in.Decode(&doc); err != nil {
-		text := strings.Join(strings.Fields(err.Error()), " ")
-		if m := yamlError.FindStringSubmatch(text); m != nil {
-			line, _ := strconv.Atoi(m[1]) // the expression took digits
-			return nil, d.fault("", line, "%s", m[2])
+	for in := yaml.NewDecoder(bytes.NewReader(data)); ; {
+		var doc yaml.Node
+		switch err := in.Decode(&doc); {
+		case errors.Is(err, io.EOF) && root == nil:
+			return nil, d.fault("", 1, "the file is empty")
+		case errors.Is(err, io.EOF):
+			return root, nil
+		case err != nil:
+			return nil, d.syntaxError(err, data)
+		case len(doc.Content) != 1 || doc.Content[0].ShortTag() == "!!null":
+		case root != nil:
+			return nil, d.fault("", doc.Line, "a second document; a file holds one cluster")
+		default:
+			root = doc.Content[0]
 		}
-		if text == "EOF" {
-			text = "the file is empty"
-		}
-		return nil, d.fault("", 1, "%s", strings.TrimPrefix(text, "yaml: "))
 	}
-	if len(doc.Content) != 1 {
-		return nil, d.fault("", 1, "the file is empty")
-	}
-	var more yaml.Node
-	if err := in.Decode(&more); err == nil {
-		return nil, d.fault("", more.Line, "a second document; a file holds one cluster")
-	}
-	return doc.Content[0], nil
 }
+
+var tabIndent = regexp.MustCompile(`(?m)^ *\t`)
+
+func (d *decoder) syntaxError(err error, data []byte) error {
+	line, text := 1, strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "yaml: ")
+	if m := yamlError.FindStringSubmatch(text); m != nil {
+		line, _ = strconv.Atoi(m[1]) // the expression took digits
+		text = m[2]
+	}
+	switch {
+	case !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0:
+		text += "; save the file as UTF-8"
+	case tabIndent.Match(data):
+		text += "; indent with spaces, not tabs"
+	case bytes.ContainsRune(data, '\u00a0'):
+		text += "; replace the file's non-breaking spaces with ordinary ones"
+	}
+	return d.fault("", line, "%s", text)
+}
+
+// resolved follows an alias.
+func resolved(node *yaml.Node) *yaml.Node { return cmp.Or(node.Alias, node) }
+
+// unquoted returns a scalar as if it had no quotes, so that the library infers its type.
+func unquoted(node *yaml.Node) *yaml.Node { return &yaml.Node{Kind: node.Kind, Value: node.Value} }
 
 // value decodes node into v, which is settable.
 func (d *decoder) value(node *yaml.Node, path string, v reflect.Value) error {
@@ -84,9 +120,12 @@ func (d *decoder) value(node *yaml.Node, path string, v reflect.Value) error {
 		}
 	}
 	if node.ShortTag() == "!!null" {
-		return d.fault(path, node.Line, "has no value; leave the field out")
+		return d.fault(path, node.Line, "has no value; set one or remove the field")
 	}
 	if t, ok := v.Addr().Interface().(*Values); ok {
+		if d.steps += len(node.Content); d.steps > maxSteps {
+			return d.fault(path, node.Line, "too many aliases")
+		}
 		if err := t.fromNode(node); err != nil {
 			return d.fault(path, node.Line, "%s", err)
 		}
@@ -117,9 +156,10 @@ func (d *decoder) value(node *yaml.Node, path string, v reflect.Value) error {
 		v.SetString(text)
 		return err
 	case reflect.Bool:
-		text, err := d.scalar(node, path, "!!bool", "true or false")
-		v.SetBool(text == "true")
-		return err
+		if plain := unquoted(node); plain.ShortTag() == "!!null" || plain.Decode(v.Addr().Interface()) != nil {
+			return d.fault(path, node.Line, "want true or false, not %s", kind(node))
+		}
+		return nil
 	case reflect.Int, reflect.Uint16:
 		return d.number(node, path, v)
 	}
@@ -138,17 +178,14 @@ func (d *decoder) scalar(node *yaml.Node, path, tag, want string) (string, error
 }
 
 func (d *decoder) number(node *yaml.Node, path string, v reflect.Value) error {
-	text, err := d.scalar(node, path, "!!int", "a whole number")
-	if err != nil {
-		return err
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return d.fault(path, node.Line, "want a whole number, not %s", text)
+	// Leading zeros are decimal, as in YAML 1.2. The library would read them as octal.
+	n, err := strconv.ParseInt(node.Value, 10, 64)
+	if plain := unquoted(node); err != nil && (plain.ShortTag() != "!!int" || plain.Decode(&n) != nil) {
+		return d.fault(path, node.Line, "want a whole number, not %s", kind(node))
 	}
 	if v.Kind() == reflect.Uint16 {
 		if n < 1 || n > 65535 {
-			return d.fault(path, node.Line, "%d is no port; ports are 1 to 65535", n)
+			return d.fault(path, node.Line, "%d is not a port from 1 to 65535", n)
 		}
 		v.SetUint(uint64(n))
 		return nil
@@ -189,23 +226,43 @@ func (d *decoder) list(node *yaml.Node, path string, v reflect.Value) error {
 	return nil
 }
 
-// pairs calls f for each key of a map, which must be a string that comes once.
+// maxSteps limits the work that aliases and merge keys can cause.
+const maxSteps = 1 << 16
+
+// pairs calls f for each key of a map, which must be a string that comes once. A merge key (<<)
+// adds the keys that the map does not have itself.
 func (d *decoder) pairs(node *yaml.Node, path string, f func(key, value *yaml.Node) error) error {
-	if node.Kind != yaml.MappingNode {
-		return d.fault(path, node.Line, "want a map, not %s", kind(node))
-	}
-	seen := map[string]int{}
-	for i := 0; i+1 < len(node.Content); i += 2 {
-		key := node.Content[i]
-		if key.Kind != yaml.ScalarNode || key.ShortTag() != "!!str" {
-			return d.fault(path, key.Line, "want a string as key, not %s", kind(key))
+	done := map[string]bool{}
+	for todo := []*yaml.Node{node}; len(todo) > 0; {
+		node, todo = resolved(todo[len(todo)-1]), todo[:len(todo)-1]
+		if node.Kind != yaml.MappingNode {
+			return d.fault(path, node.Line, "want a map, not %s", kind(node))
 		}
-		if line, ok := seen[key.Value]; ok {
-			return d.fault(join(path, key.Value), key.Line, "is on line %d already", line)
+		if d.steps += len(node.Content)/2 + len(todo); d.steps > maxSteps {
+			return d.fault(path, node.Line, "too many aliases")
 		}
-		seen[key.Value] = key.Line
-		if err := f(key, node.Content[i+1]); err != nil {
-			return err
+		seen := map[string]int{}
+		for i := 0; i+1 < len(node.Content); i += 2 {
+			key, value := resolved(node.Content[i]), node.Content[i+1]
+			if line, ok := seen[key.Value]; ok {
+				return d.fault(join(path, key.Value), key.Line, "is already set on line %d", line)
+			}
+			seen[key.Value] = key.Line
+			switch merge := key.ShortTag() == "!!merge"; {
+			case merge && value.Kind == yaml.SequenceNode:
+				for _, m := range slices.Backward(value.Content) {
+					todo = append(todo, m)
+				}
+			case merge:
+				todo = append(todo, value)
+			case key.Kind != yaml.ScalarNode || key.ShortTag() != "!!str":
+				return d.fault(path, key.Line, "want a string as key, not %s", kind(key))
+			case !done[key.Value]:
+				done[key.Value] = true
+				if err := f(key, value); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
@@ -233,21 +290,23 @@ func (d *decoder) entries(node *yaml.Node, path string, v reflect.Value) error {
 }
 
 func (d *decoder) fields(node *yaml.Node, path string, v reflect.Value) error {
-	byName := map[string]int{}
-	var names []string
+	names := d.declaredBelow(path)
 	for i := range v.NumField() {
 		if name := v.Type().Field(i).Tag.Get("yaml"); name != "" {
-			byName[name] = i
 			names = append(names, name)
 		}
 	}
 	return d.pairs(node, path, func(key, value *yaml.Node) error {
-		i, ok := byName[key.Value]
-		if !ok {
+		at := join(path, key.Value)
+		if !slices.Contains(names, key.Value) {
 			slices.Sort(names)
-			return d.fault(join(path, key.Value), key.Line, "there is no such field; there are %s", strings.Join(names, ", "))
+			return d.fault(at, key.Line, "unknown field %+q (supported: %s)", key.Value, strings.Join(slices.Compact(names), ", "))
 		}
-		return d.value(value, join(path, key.Value), v.Field(i))
+		into := member(v, key.Value)
+		if !into.IsValid() {
+			into = d.declaredValue(at)
+		}
+		return d.value(value, at, into)
 	})
 }
 
@@ -263,7 +322,7 @@ func (v *Values) fromNode(node *yaml.Node) error {
 	}
 	*v = Values{}
 	for _, n := range items {
-		if n.Kind != yaml.ScalarNode || n.ShortTag() == "!!null" {
+		if n = resolved(n); n.Kind != yaml.ScalarNode || n.ShortTag() == "!!null" {
 			return errValues
 		}
 		*v = append(*v, n.Value)

@@ -126,7 +126,7 @@ func TestMistakesWithARunningCluster(t *testing.T) {
 		}
 	}
 	// Up again is no error: everything runs already.
-	if out := c.up(t); !strings.Contains(out, "runs already") {
+	if out := c.up(t); !strings.Contains(out, "is already running") {
 		t.Errorf("second up:\n%s", out)
 	}
 }

@@ -175,7 +175,7 @@ func TestAgentJoinsServer(t *testing.T) {
 	for _, bad := range []struct{ args, want string }{
 		{"--server " + url + " --token " + strings.Split(token, "@")[0], "no hash of the cluster's CA"},
 		{"--server 192.168.231.1 --token zzzzzz.zzzzzzzzzzzzzzzz@" + strings.Split(token, "@")[1], "does not know the token"},
-		{"--server " + url + " --token " + strings.Split(token, "@")[0] + "@sha256:" + strings.Repeat("0a", 32), "another CA than the token says"},
+		{"--server " + url + " --token " + strings.Split(token, "@")[0] + "@sha256:" + strings.Repeat("0a", 32), "a CA that does not match the token"},
 		{"--server " + url + " --node-name first --token " + token, `node name "first" is taken`},
 		{"", "--server is required"},
 	} {

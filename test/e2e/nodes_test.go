@@ -63,7 +63,7 @@ func TestNodes(t *testing.T) {
 	c := upWith(t, "--nodes", "3")
 	further := c.further(t)
 	if len(further) != 2 {
-		t.Fatalf("further nodes: %v", further)
+		t.Fatalf("additional nodes: %v", further)
 	}
 	c.loadShell(t)
 	c.k(t, "apply", "-f", "testdata/nodes.yaml")

@@ -71,7 +71,7 @@ func NodeOf(dir string) (*config.NodeConfig, func() (*NodeCredentials, error), e
 	}
 	n, err := config.LoadNode(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fmt.Errorf("no cluster and no node that joined one is in %s: %w", dir, err)
+		return nil, nil, fmt.Errorf("no cluster or agent in %s: %w", dir, err)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -56,13 +56,13 @@ func ParseToken(s string) (Token, error) {
 	bearer, hash, pinned := strings.Cut(s, "@")
 	m := tokenForm.FindStringSubmatch(bearer)
 	if m == nil {
-		return Token{}, errors.New("is no token such as abcdef.0123456789abcdef@sha256:…; skiff token create makes one")
+		return Token{}, errors.New("is not a token such as abcdef.0123456789abcdef@sha256:…; create one with skiff token create")
 	}
 	t := Token{ID: m[1], Secret: m[2]}
 	if pinned {
 		var err error
 		if t.CAHash, err = ParseCAHash(hash); err != nil {
-			return Token{}, fmt.Errorf("what follows its @ %w", err)
+			return Token{}, fmt.Errorf("the part after @ %w", err)
 		}
 	}
 	return t, nil
@@ -72,7 +72,7 @@ func ParseToken(s string) (Token, error) {
 func ParseCAHash(s string) (string, error) {
 	s = strings.ToLower(s)
 	if !hashForm.MatchString(s) {
-		return "", errors.New("is no hash such as sha256: and 64 hexadecimal digits; skiff token create prints it")
+		return "", errors.New("is not a hash such as sha256: and 64 hexadecimal digits; skiff token create prints it")
 	}
 	return s, nil
 }
@@ -93,7 +93,7 @@ func CAHashes(bundle []byte) ([]string, error) {
 		out = append(out, HashPrefix+hex.EncodeToString(sum[:]))
 	}
 	if len(out) == 0 {
-		return nil, errors.New("no CA certificate is there")
+		return nil, errors.New("no CA certificate found")
 	}
 	return out, nil
 }

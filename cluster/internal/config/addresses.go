@@ -66,7 +66,7 @@ func (c *Config) PublicServer() string {
 // API server's.
 func ParseEndpoint(s string, apiPort uint16) (string, error) {
 	bad := func(why string) error {
-		return fmt.Errorf("--control-plane-endpoint=%s %s; give HOST or HOST:PORT of what leads to the API servers, such as k8s.example.com:6443", s, why)
+		return fmt.Errorf("--control-plane-endpoint=%s %s; use the HOST or HOST:PORT of the API servers' load balancer, such as k8s.example.com:6443", s, why)
 	}
 	host, port := s, strconv.Itoa(int(apiPort))
 	if h, p, err := net.SplitHostPort(s); err == nil {
@@ -78,7 +78,7 @@ func ParseEndpoint(s string, apiPort uint16) (string, error) {
 	}
 	if a, err := netip.ParseAddr(host); err == nil {
 		if a.IsUnspecified() || a.IsLoopback() {
-			return "", bad("is no address that other machines can reach")
+			return "", bad("is not an address that other machines can reach")
 		}
 	} else if errs := validation.IsDNS1123Subdomain(host); len(errs) > 0 {
 		return "", bad("is neither a host name nor an address")

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -81,7 +82,17 @@ type Config struct {
 	// to it, one a family; none before there are further nodes.
 	Nodes       []NodeSpec     `json:"nodes,omitempty"`
 	NodeSubnets []netip.Prefix `json:"nodeSubnets,omitempty"`
+	// CgroupRoot is the parent of the nodes' cgroups; if empty, it is derived from ID.
+	CgroupRoot string `json:"cgroupRoot,omitempty"`
+
+	// Settings holds the settings that have no field of their own.
+	Settings Saved `json:"settings,omitempty"`
+	// Synced holds the cluster-wide settings as this machine last published or inherited them.
+	Synced Saved `json:"synced,omitempty"`
 }
+
+// Saved holds the text of settings by flag name.
+type Saved map[string][]string
 
 // AuditConfig is the audit log of a cluster; without a policy there is none.
 type AuditConfig struct {
@@ -133,6 +144,9 @@ func Load(dir string) (*Config, error) {
 		return nil, fmt.Errorf("%s has format %d, written by skiff %s; this skiff %s reads formats up to %d: use a newer skiff",
 			path, c.Format, c.CreatedBy, version.Skiff, dataFormat)
 	}
+	if len(c.ID) < 8 || len(c.NodeIPs) == 0 || len(c.PodCIDRs) == 0 || len(c.ServiceCIDRs) == 0 {
+		return nil, fmt.Errorf("%s is damaged (id, nodeIPs, podCIDRs and serviceCIDRs are required); restore it from a backup or use another --data-dir", path)
+	}
 	return &c, nil
 }
 
@@ -159,14 +173,8 @@ func LoadOrNew(name, dir string) (c *Config, fresh bool, err error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, err
 	}
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, false, fmt.Errorf("--data-dir: %w", err)
-	}
-	for _, e := range entries {
-		if e.Name() != "log" && e.Name() != "lost+found" && e.Name() != "run" {
-			return nil, false, fmt.Errorf("--data-dir %s holds %q but no cluster.json: not a skiff data directory; use an empty or new one", dir, e.Name())
-		}
+	if err := CheckUnused(dir, "cluster.json"); err != nil {
+		return nil, false, err
 	}
 	c, err = NewConfig(name)
 	return c, true, err
@@ -203,7 +211,7 @@ func HostNodeName() (string, error) {
 	}
 	node := strings.ToLower(host)
 	if errs := validation.IsDNS1123Subdomain(node); len(errs) > 0 {
-		return "", fmt.Errorf("the host's name %q cannot name a node: %s; change it with hostnamectl set-hostname, or give --node-name", host, strings.Join(errs, "; "))
+		return "", fmt.Errorf("the host's name %q is not a valid node name: %s; change it with hostnamectl set-hostname, or set --node-name", host, strings.Join(errs, "; "))
 	}
 	return node, nil
 }
@@ -212,15 +220,15 @@ func HostNodeName() (string, error) {
 func RandomID() (string, error) {
 	raw := make([]byte, 8)
 	if _, err := rand.Read(raw); err != nil {
-		return "", fmt.Errorf("make an id: %w", err)
+		return "", fmt.Errorf("generate an ID: %w", err)
 	}
 	return hex.EncodeToString(raw), nil
 }
 
 // FollowAddress takes another address when the host has lost one that the cluster knows
 // (DHCP, a moved disk); certificates and endpoints follow at the next start.
-func (c *Config) FollowAddress(dir string) error {
-	changed := false
+func (c *Config) FollowAddress() error {
+	c.NodeIPs = slices.Clone(c.NodeIPs)
 	for i, ip := range c.NodeIPs {
 		has, err := netlink.HasAddress(ip)
 		if err != nil {
@@ -232,12 +240,8 @@ func (c *Config) FollowAddress(dir string) error {
 		if c.NodeIPs[i], err = netlink.DefaultAddressOf(ip.Is6()); err != nil {
 			return fmt.Errorf("find this host's address: %w", err)
 		}
-		changed = true
 	}
-	if !changed {
-		return nil
-	}
-	return c.Save(dir)
+	return nil
 }
 
 func (c *Config) Save(dir string) error {

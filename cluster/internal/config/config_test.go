@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -43,11 +44,11 @@ func TestAddressThatIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	kept := c.NodeIPs[0]
-	if err := c.FollowAddress(dir); err != nil || c.NodeIPs[0] != kept {
+	if err := c.FollowAddress(); err != nil || c.NodeIPs[0] != kept {
 		t.Fatalf("%s became %s, %v", kept, c.NodeIPs[0], err)
 	}
 	c.NodeIPs[0] = netip.MustParseAddr("203.0.113.77")
-	if err := c.FollowAddress(dir); err != nil {
+	if err := errors.Join(c.FollowAddress(), c.Save(dir)); err != nil {
 		t.Fatal(err)
 	}
 	want, err := netlink.DefaultAddress()
@@ -121,7 +122,7 @@ func TestWithout(t *testing.T) {
 		{"kubelet,kube-proxy", "", []uint16{6443}},
 		{"kube-apiserver,kube-scheduler,kube-controller-manager", "", []uint16{10250}},
 		{"kube-apiserver,kube-scheduler", "run skiff kube-controller-manager", nil},
-		{"scheduler", "--without=scheduler: there is no such component", nil},
+		{"scheduler", "--without=scheduler: unknown component", nil},
 	} {
 		names := strings.FieldsFunc(tt.without, func(r rune) bool { return r == ',' })
 		err := CheckWithout(names)

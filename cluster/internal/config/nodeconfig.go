@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -46,6 +47,11 @@ type NodeConfig struct {
 	// PartOf is the id of the cluster on this host that the node is a further node of: it lives in
 	// a network namespace, which goes with the node. Empty: the node has the host's.
 	PartOf string `json:"partOf,omitempty"`
+
+	// Settings holds the settings that have no field of their own.
+	Settings Saved `json:"settings,omitempty"`
+	// Synced holds the cluster-wide settings as this machine last published or inherited them.
+	Synced Saved `json:"synced,omitempty"`
 }
 
 // Node is the first node of the cluster.
@@ -55,9 +61,9 @@ func (c *Config) Node() *NodeConfig {
 		Server: c.Server(), KubeletPort: c.KubeletPort,
 		PodCIDRs: c.PodCIDRs, ServiceCIDRs: c.ServiceCIDRs,
 		DNS: []netip.Addr{c.ServiceIP(DNSServiceIndex)}, Domain: c.Domain,
-		Bridge: c.Bridge, CgroupRoot: "/skiff-" + c.ID[:8],
+		Bridge: c.Bridge, CgroupRoot: cmp.Or(c.CgroupRoot, "/skiff-"+c.ID[:8]),
 		RuntimeEndpoint: c.RuntimeEndpoint, PlainHTTPRegistries: c.PlainHTTPRegistries, Registries: c.Registries, Without: c.Without, PodNetwork: c.PodNetwork,
-		Labels: ownLabels(c.Labels), Taints: c.Taints,
+		Labels: ownLabels(c.Labels), Taints: c.Taints, Settings: c.Settings,
 	}
 }
 
@@ -70,4 +76,26 @@ func (n *NodeConfig) RuntimeSocket(p Paths) string {
 		return n.RuntimeEndpoint
 	}
 	return "unix://" + p.CRISocket()
+}
+
+// AsConfig returns the node's settings in the form that package settings works on.
+func (n *NodeConfig) AsConfig() *Config {
+	return &Config{
+		NodeName: n.NodeName, NodeIPs: n.NodeIPs, KubeletPort: n.KubeletPort, Labels: n.Labels, Taints: n.Taints,
+		PodCIDRs: n.PodCIDRs, ServiceCIDRs: n.ServiceCIDRs, PodNetwork: n.PodNetwork, Without: n.Without,
+		CgroupRoot: n.CgroupRoot, RuntimeEndpoint: n.RuntimeEndpoint, PlainHTTPRegistries: n.PlainHTTPRegistries, Registries: n.Registries,
+		Settings: n.Settings, Synced: n.Synced,
+	}
+}
+
+// Update lets change edit the settings that an agent has, and keeps the result if it succeeds.
+func (n *NodeConfig) Update(change func(*Config) error) error {
+	c := n.AsConfig()
+	if err := change(c); err != nil {
+		return err
+	}
+	n.NodeName, n.NodeIPs, n.KubeletPort, n.Labels, n.Taints = c.NodeName, c.NodeIPs, c.KubeletPort, c.Labels, c.Taints
+	n.CgroupRoot, n.RuntimeEndpoint, n.PlainHTTPRegistries, n.Registries = c.CgroupRoot, c.RuntimeEndpoint, c.PlainHTTPRegistries, c.Registries
+	n.PodNetwork, n.Settings, n.Synced = c.PodNetwork, c.Settings, c.Synced
+	return nil
 }

@@ -74,7 +74,7 @@ func ValidateNode(labels map[string]string, taints []corev1.Taint) error {
 			return fmt.Errorf("taint %s=%q: %s", t.Key, t.Value, strings.Join(errs, "; "))
 		}
 		if !slices.Contains(effects, t.Effect) {
-			return fmt.Errorf("taint %s: effect %q is none of %q", t.Key, t.Effect, effects)
+			return fmt.Errorf("taint %s: effect %q is not one of %q", t.Key, t.Effect, effects)
 		}
 		if slices.ContainsFunc(taints[:i], func(o corev1.Taint) bool { return o.MatchTaint(&t) }) {
 			return fmt.Errorf("taint %s: given twice with effect %s", t.Key, t.Effect)

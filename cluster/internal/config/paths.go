@@ -55,3 +55,6 @@ func (p Paths) CNI() string { return filepath.Join(p.Dir, "cni", "net.d") }
 // Settings is where a role notes with which settings it runs, and settings of the configuration
 // are those that it reads at its start only: when they differ, it starts again.
 func (p Paths) Settings(role Role) string { return filepath.Join(p.Run(), string(role)+".settings") }
+
+// InheritedFiles holds the files of settings that this machine inherited from the cluster.
+func (p Paths) InheritedFiles() string { return filepath.Join(p.Dir, "settings") }

@@ -1,9 +1,6 @@
 package config
 
 import (
-	"fmt"
-	"path/filepath"
-
 	"github.com/skiff-k8s/skiff/network/routes"
 )
 
@@ -27,8 +24,6 @@ type PodNetworkConfig struct {
 	ProxyMode ProxyMode `json:"proxyMode,omitempty"`
 }
 
-var podNetworkModes = map[string]routes.Mode{"auto": routes.Auto, string(routes.Always): routes.Always, string(routes.Never): routes.Never}
-
 // DefaultVXLANPort is the UDP port unless another is set.
 const DefaultVXLANPort = routes.DefaultPort
 
@@ -40,43 +35,4 @@ type PodNetworkChange struct {
 	CNIBinDirs []string
 	Policy     *bool // whether NetworkPolicies are enforced
 	ProxyMode  *string
-}
-
-// Change tells whether there was anything to change.
-func (c *PodNetworkConfig) Change(to PodNetworkChange) (bool, error) {
-	if to.Mode != nil {
-		mode, ok := podNetworkModes[*to.Mode]
-		if !ok {
-			return false, fmt.Errorf("--pod-network=%s: must be auto, %s or %s", *to.Mode, routes.Always, routes.Never)
-		}
-		c.Mode = mode
-	}
-	if to.VXLANPort != nil {
-		c.VXLANPort = *to.VXLANPort
-	}
-	if to.CNIConfDir != nil {
-		if dir := *to.CNIConfDir; dir != "" && !filepath.IsAbs(dir) {
-			return false, fmt.Errorf("--cni-conf-dir=%s: must be absolute", dir)
-		}
-		c.CNIConfDir = *to.CNIConfDir
-	}
-	for _, dir := range to.CNIBinDirs {
-		if !filepath.IsAbs(dir) {
-			return false, fmt.Errorf("--cni-bin-dir=%s: must be absolute", dir)
-		}
-	}
-	if to.CNIBinDirs != nil {
-		c.CNIBinDirs = to.CNIBinDirs
-	}
-	if to.ProxyMode != nil {
-		mode, err := ParseProxyMode(*to.ProxyMode)
-		if err != nil {
-			return false, fmt.Errorf("--proxy-mode: %w", err)
-		}
-		c.ProxyMode = mode
-	}
-	if to.Policy != nil {
-		c.NoPolicy = !*to.Policy
-	}
-	return to.ProxyMode != nil || to.Policy != nil || to.Mode != nil || to.VXLANPort != nil || to.CNIConfDir != nil || to.CNIBinDirs != nil, nil
 }

@@ -30,7 +30,7 @@ func ParseProxyMode(s string) (ProxyMode, error) {
 	for i, m := range ProxyModes {
 		names[i] = string(m)
 	}
-	return "", fmt.Errorf("%q is no mode of a proxy; there are %s", s, strings.Join(names, ", "))
+	return "", fmt.Errorf("unknown proxy mode %q (supported: %s)", s, strings.Join(names, ", "))
 }
 
 // EffectiveProxyMode is that of the node's proxy.

@@ -22,7 +22,7 @@ var separable = []string{APIServer, Scheduler, ControllerManager, Kubelet, Proxy
 func CheckWithout(names []string) error {
 	for _, n := range names {
 		if !slices.Contains(separable, n) {
-			return fmt.Errorf("--without=%s: there is no such component; there are %s", n, strings.Join(separable, ", "))
+			return fmt.Errorf("--without=%s: unknown component (supported: %s)", n, strings.Join(separable, ", "))
 		}
 	}
 	if !slices.Contains(names, APIServer) {
@@ -30,7 +30,7 @@ func CheckWithout(names []string) error {
 	}
 	for _, n := range []string{Scheduler, ControllerManager} {
 		if !slices.Contains(names, n) {
-			return fmt.Errorf("--without=%s: %s runs in its process; leave out %s too and run skiff %s", APIServer, n, n, n)
+			return fmt.Errorf("--without=%s: %s runs in its process; disable %s too and run skiff %s", APIServer, n, n, n)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/serving"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/cluster/process"
 	"github.com/skiff-k8s/skiff/component"
 )
@@ -20,9 +21,16 @@ import (
 // skiff kube-apiserver say.
 type APIServerArgs func(c *APIServerConfig, args map[string][]string) error
 
+// Args apply the flags of the standalone components to the built-in ones.
+type Args struct {
+	APIServer   APIServerArgs
+	Scheduler   func(*SchedulerConfig, map[string][]string) error
+	Controllers func(*ControllersConfig, map[string][]string) error
+}
+
 // RunControlPlane runs etcd, the API server, the scheduler and the controllers of the
 // cluster in dir until ctx ends.
-func RunControlPlane(ctx context.Context, dir string, args APIServerArgs) error {
+func RunControlPlane(ctx context.Context, dir string, args Args) error {
 	c, err := config.Load(dir)
 	if err != nil {
 		return err
@@ -37,7 +45,7 @@ func RunControlPlane(ctx context.Context, dir string, args APIServerArgs) error 
 	if err != nil {
 		return err
 	}
-	if err := c.NoteSettings(p, config.ControlPlane); err != nil {
+	if err := settings.OfControlPlane(c).Record(p, config.ControlPlane); err != nil {
 		return err
 	}
 	log := serving.NewLogger()
@@ -49,7 +57,7 @@ func RunControlPlane(ctx context.Context, dir string, args APIServerArgs) error 
 }
 
 // New composes the control plane; nothing runs before the group does.
-func New(c *config.Config, p config.Paths, creds *admin.Credentials, args APIServerArgs, log *slog.Logger) (*component.Group, error) {
+func New(c *config.Config, p config.Paths, creds *admin.Credentials, args Args, log *slog.Logger) (*component.Group, error) {
 	if c.Lacks(config.APIServer) {
 		return newRemoteAddons(c, p, creds, log)
 	}
@@ -57,14 +65,14 @@ func New(c *config.Config, p config.Paths, creds *admin.Credentials, args APISer
 	if err != nil {
 		return nil, err
 	}
-	if err := args(&api, c.APIServerArgs); err != nil {
+	if err := args.APIServer(&api, c.APIServerArgs); err != nil {
 		return nil, fmt.Errorf("extra arguments of the API server: %w", err)
 	}
 	s, err := newAPIServer(api)
 	if err != nil {
 		return nil, err
 	}
-	managers, err := newManagers(c, creds, s, log)
+	managers, err := newManagers(c, creds, s, args, log)
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +107,15 @@ func apiServerConfig(c *config.Config, p config.Paths, creds *admin.Credentials,
 	if err != nil {
 		return APIServerConfig{}, err
 	}
+	quota, err := settings.EtcdQuota.Of(c)
+	if err != nil {
+		return APIServerConfig{}, err
+	}
 	ca, frontProxyCA := x509.NewCertPool(), x509.NewCertPool()
 	ca.AppendCertsFromPEM(creds.CA.Cert)
 	frontProxyCA.AppendCertsFromPEM(creds.FrontProxyCA.Cert)
 	return APIServerConfig{
-		Store:     StoreConfig{DataDir: p.Etcd(), Name: c.NodeName, Quorum: admin.Quorum(c, p), Socket: p.EtcdSocket(), External: c.Etcd},
+		Store:     StoreConfig{DataDir: p.Etcd(), Name: c.NodeName, Quorum: admin.Quorum(c, p), Socket: p.EtcdSocket(), External: c.Etcd, QuotaBytes: quota},
 		Bind:      netip.AddrPortFrom(netip.IPv6Unspecified(), c.APIPort),
 		Advertise: c.Advertise(),
 		Serving:   &tls.Config{Certificates: []tls.Certificate{serving}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12},

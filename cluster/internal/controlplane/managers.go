@@ -15,11 +15,13 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/skiff-k8s/skiff/apiserver"
+	"github.com/skiff-k8s/skiff/apiserver/authn"
 	"github.com/skiff-k8s/skiff/apiserver/inproc"
 	"github.com/skiff-k8s/skiff/cluster/addons"
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/serving"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/controllers"
 	"github.com/skiff-k8s/skiff/controllers/csr"
@@ -51,14 +53,14 @@ func clientsOf(server *apiserver.Server, u user.Info) (controllers.Clients, erro
 
 // newManagers composes what watches and writes through the API: scheduler, controllers,
 // addons. The first two run while they lead; what they read they share with the API server.
-func newManagers(c *config.Config, creds *admin.Credentials, s *apiServer, log *slog.Logger) ([]component.Member, error) {
+func newManagers(c *config.Config, creds *admin.Credentials, s *apiServer, args Args, log *slog.Logger) ([]component.Member, error) {
 	var out []component.Member
 	for _, m := range []struct {
 		name, component string
 		make            func(*config.Config, *admin.Credentials, *apiServer, *slog.Logger) (component.Component, error)
 	}{
-		{"scheduler", config.Scheduler, newOwnScheduler},
-		{"controllers", config.ControllerManager, newOwnControllers},
+		{"scheduler", config.Scheduler, args.newOwnScheduler},
+		{"controllers", config.ControllerManager, args.newOwnControllers},
 		{"addons", "", newOwnAddons},
 		{"local-path", "", newOwnProvisioner},
 	} {
@@ -81,20 +83,24 @@ func newManagers(c *config.Config, creds *admin.Credentials, s *apiServer, log *
 	return out, nil
 }
 
-func newOwnScheduler(c *config.Config, _ *admin.Credentials, s *apiServer, log *slog.Logger) (component.Component, error) {
+func (a Args) newOwnScheduler(c *config.Config, _ *admin.Credentials, s *apiServer, log *slog.Logger) (component.Component, error) {
 	clients, err := clientsOf(s.server, systemUser(user.KubeScheduler))
 	if err != nil {
 		return nil, err
 	}
-	return newScheduler(SchedulerConfig{
+	cfg := SchedulerConfig{
 		Client: clients.Kubernetes, Election: serving.ElectionFor(c, config.Scheduler), Logger: log,
 		Informers: func() informers.SharedInformerFactory {
 			return inproc.NewInformerFactory(s.caches, clients.Kubernetes, 0)
 		},
-	})
+	}
+	if err := settings.ApplyArgs(settings.SchedulerArgs, c, a.Scheduler, &cfg); err != nil {
+		return nil, err
+	}
+	return newScheduler(cfg)
 }
 
-func newOwnControllers(c *config.Config, creds *admin.Credentials, s *apiServer, log *slog.Logger) (component.Component, error) {
+func (a Args) newOwnControllers(c *config.Config, creds *admin.Credentials, s *apiServer, log *slog.Logger) (component.Component, error) {
 	base, err := clientsOf(s.server, systemUser(user.KubeControllerManager))
 	if err != nil {
 		return nil, err
@@ -108,18 +114,29 @@ func newOwnControllers(c *config.Config, creds *admin.Credentials, s *apiServer,
 	}
 	var signer csr.CA
 	signer.Certificate, signer.Key = creds.CA.Signer()
-	return newControllers(ControllersConfig{
+	issuer, err := authn.NewIssuer(authn.IssuerConfig{Key: creds.TokenKey})
+	if err != nil {
+		return nil, err
+	}
+	names, ips := admin.ServingNames(c)
+	cfg := ControllersConfig{
 		Config: controllers.Config{
 			Clients: base, As: as, Discovery: base.Kubernetes.Discovery(),
 			ClusterCIDRs: c.PodCIDRs, RootCA: creds.CA.Cert,
 			ClientCA: signer, ServingCA: signer, SigningDuration: c.SigningDuration.Duration,
-			Logger: log,
+			APIServer: csr.APIServer{Names: names, IPs: ips, NodeName: c.NodeName, NodeIPs: c.NodeIPs},
+			SignToken: issuer.SignLegacy,
+			Logger:    log,
 		},
 		Election: serving.ElectionFor(c, config.ControllerManager),
 		NewInformers: func() informers.SharedInformerFactory {
 			return inproc.NewInformerFactory(s.caches, base.Kubernetes, 0)
 		},
-	})
+	}
+	if err := settings.ApplyArgs(settings.ControllerArgs, c, a.Controllers, &cfg); err != nil {
+		return nil, err
+	}
+	return newControllers(cfg)
 }
 
 func newOwnAddons(c *config.Config, creds *admin.Credentials, s *apiServer, log *slog.Logger) (component.Component, error) {
@@ -174,7 +191,7 @@ func newAddons(c *config.Config, creds *admin.Credentials, client kubernetes.Int
 		err := serving.Poll(ctx, time.Second, func(ctx context.Context) error {
 			err := errors.Join(addons.EnsureAccess(ctx, client), addons.EnsureJoin(ctx, client, admin.JoinInfo(c, creds)), addons.EnsureStorageClass(ctx, client))
 			if err != nil && ctx.Err() == nil {
-				log.Debug("make addons", "err", err)
+				log.Debug("create add-ons", "err", err)
 			}
 			return err
 		})

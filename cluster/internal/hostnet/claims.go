@@ -166,7 +166,7 @@ func FreeRange(what, mend string, from []netip.Prefix, taken []Claim) (netip.Pre
 			first = t
 		}
 	}
-	return netip.Prefix{}, fmt.Errorf("no range of %s is free: %s is taken by %s, and so are all others that skiff would choose; %s", what, from[0], first.Who, mend)
+	return netip.Prefix{}, fmt.Errorf("no range of %s is free: %s is taken by %s, as are all alternatives; %s", what, from[0], first.Who, mend)
 }
 
 // FreePort is the first port from usual on, in steps, that nobody claims or listens on.
@@ -177,5 +177,5 @@ func FreePort(usual uint16, step int, taken []Claim) (uint16, error) {
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("port %d is taken, and so are the hundred that skiff would choose in its place: stop what listens there (ss -ltnp)", usual)
+	return 0, fmt.Errorf("port %d is taken, as are the 100 alternatives: stop the process that listens on it (ss -ltnp)", usual)
 }

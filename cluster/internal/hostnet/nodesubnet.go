@@ -21,7 +21,7 @@ func NodeSubnets(c *config.Config, taken []Claim) ([]netip.Prefix, error) {
 		}
 		p, ok := FreeSubnet(NodeRange, 24, taken)
 		if !ok {
-			return nil, errors.New("no subnet for further nodes is free in " + NodeRange.String() + ": routes or other clusters have them all")
+			return nil, errors.New("no subnet for additional nodes is free in " + NodeRange.String() + ": all are used by routes or other clusters")
 		}
 		out = append(out, p)
 	}

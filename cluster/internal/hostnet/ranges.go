@@ -29,17 +29,17 @@ func CheckRanges(podsAt string, pods []netip.Prefix, servicesAt string, services
 	}{{podsAt, pods, podRangeSize}, {servicesAt, services, serviceRangeSize}} {
 		value := x.at + "=" + config.CIDRList(x.list)
 		if len(x.list) > 2 || len(x.list) == 2 && x.list[0].Addr().Is6() == x.list[1].Addr().Is6() {
-			return fmt.Errorf("%s: give one range, or one of IPv4 and one of IPv6", value)
+			return fmt.Errorf("%s: use one range, or one IPv4 and one IPv6 range", value)
 		}
 		for _, p := range x.list {
 			if p.Masked() != p {
-				return fmt.Errorf("%s: %s has bits beyond its prefix; write %s", value, p, p.Masked())
+				return fmt.Errorf("%s: %s has host bits set; write %s", value, p, p.Masked())
 			}
 			if why := x.size(p); why != "" {
 				return fmt.Errorf("%s: %s %s", value, p, why)
 			}
 			if p.Addr().IsMulticast() || p.Addr().IsLoopback() || p.Addr().IsLinkLocalUnicast() || p.Addr().Is4In6() {
-				return fmt.Errorf("%s: %s has no addresses that hosts can have; choose from 10.0.0.0/8 or fd00::/8", value, p)
+				return fmt.Errorf("%s: %s is not a routable unicast range; choose from 10.0.0.0/8 or fd00::/8", value, p)
 			}
 		}
 	}
@@ -51,7 +51,7 @@ func CheckRanges(podsAt string, pods []netip.Prefix, servicesAt string, services
 		}
 	}
 	if len(pods) > 0 && len(services) > 0 && !slices.Equal(familiesOf(pods), familiesOf(services)) {
-		return fmt.Errorf("%s=%s: families must be those of %s=%s, in the same order", servicesAt, config.CIDRList(services), podsAt, config.CIDRList(pods))
+		return fmt.Errorf("%s=%s: IP families must match %s=%s, in the same order", servicesAt, config.CIDRList(services), podsAt, config.CIDRList(pods))
 	}
 	return nil
 }
@@ -63,9 +63,9 @@ func podRangeSize(p netip.Prefix) string {
 	}
 	switch {
 	case p.Bits() > mask:
-		return fmt.Sprintf("is too small: each node gets a /%d of it; give a /%d or a wider one", mask, mask)
+		return fmt.Sprintf("is too small: each node gets a /%d of it; use a /%d or a wider range", mask, mask)
 	case mask-p.Bits() > maxPodRanges:
-		return fmt.Sprintf("is too large: it has more than %d parts of /%d for nodes; give at most a /%d", 1<<maxPodRanges, mask, mask-maxPodRanges)
+		return fmt.Sprintf("is too large: it has more than %d parts of /%d for nodes; use at most a /%d", 1<<maxPodRanges, mask, mask-maxPodRanges)
 	}
 	return ""
 }
@@ -77,9 +77,9 @@ func serviceRangeSize(p netip.Prefix) string {
 	}
 	switch {
 	case p.Bits() > most:
-		return fmt.Sprintf("is too small for Services: cluster DNS has the tenth address; give a /%d or a wider one", most)
+		return fmt.Sprintf("is too small for Services: cluster DNS has the tenth address; use a /%d or a wider range", most)
 	case p.Addr().Is6() && p.Bits() < minServiceMaskV6:
-		return fmt.Sprintf("is too large for Services; give at most a /%d, a /112 will do", minServiceMaskV6)
+		return fmt.Sprintf("is too large for Services; use at most a /%d; a /112 is usually enough", minServiceMaskV6)
 	}
 	return ""
 }
@@ -122,7 +122,7 @@ func ChooseRanges(c *config.Config, w config.Wanted, nodeIPs []netip.Addr, taken
 			switch {
 			case len(x.want) > 0:
 				if t, clash := Overlapping(list[i], taken); clash {
-					return nil, fmt.Errorf("%s=%s overlaps %s of %s; choose another, or leave it out", x.flag, config.CIDRList(list), t.CIDR, t.Who)
+					return nil, fmt.Errorf("%s=%s overlaps %s of %s; choose another, or remove the setting", x.flag, config.CIDRList(list), t.CIDR, t.Who)
 				}
 			case v6:
 				list = append(list, x.unique())
@@ -150,7 +150,7 @@ func chooseNodeIPs(c *config.Config, families []bool, given []netip.Addr) error 
 		}
 		a, err := netlink.DefaultAddressOf(v6)
 		if err != nil {
-			return fmt.Errorf("find this host's address for a cluster with %s: %w, or leave that family out", config.CIDRList(c.PodCIDRs), err)
+			return fmt.Errorf("find this host's address for a cluster with %s: %w, or remove that IP family", config.CIDRList(c.PodCIDRs), err)
 		}
 		c.NodeIPs = append(c.NodeIPs, a)
 	}
@@ -169,10 +169,10 @@ func SetNodeIPs(c *config.Config, given []netip.Addr) error {
 	families := familiesOf(c.PodCIDRs)
 	for i, a := range given {
 		if !slices.Contains(families, a.Is6()) {
-			return fmt.Errorf("--node-ip=%s: %s is of a family that the cluster's pods (%s) have not; leave it out", strings.Join(config.AddressStrings(given), ","), a, config.CIDRList(c.PodCIDRs))
+			return fmt.Errorf("--node-ip=%s: %s does not match the IP family of pod CIDR %s; remove it", strings.Join(config.AddressStrings(given), ","), a, config.CIDRList(c.PodCIDRs))
 		}
 		if slices.ContainsFunc(given[:i], func(o netip.Addr) bool { return o.Is6() == a.Is6() }) {
-			return fmt.Errorf("--node-ip=%s: give one address of each family", strings.Join(config.AddressStrings(given), ","))
+			return fmt.Errorf("--node-ip=%s: use one address per IP family", strings.Join(config.AddressStrings(given), ","))
 		}
 	}
 	return chooseNodeIPs(c, families, given)

@@ -26,21 +26,21 @@ func TestCheckRanges(t *testing.T) {
 		{"fd00:244::/56,10.244.0.0/16", "fd00:96::/112,10.96.0.0/12", ""},
 		{"fd00:244::/64", "fd00:96::/124", ""},
 		{"10.244.0.0/16,fd00:244::/56", "", ""},
-		{"10.244.0.0/16,10.245.0.0/16", "", "--pod-cidr=10.244.0.0/16,10.245.0.0/16: give one range, or one of IPv4 and one of IPv6"},
-		{"", "10.96.0.0/16,fd00:96::/112,10.97.0.0/16", "--service-cidr=10.96.0.0/16,fd00:96::/112,10.97.0.0/16: give one range, or one of IPv4 and one of IPv6"},
-		{"10.244.1.0/16", "", "--pod-cidr=10.244.1.0/16: 10.244.1.0/16 has bits beyond its prefix; write 10.244.0.0/16"},
-		{"10.244.0.0/25", "", "--pod-cidr=10.244.0.0/25: 10.244.0.0/25 is too small: each node gets a /24 of it; give a /24 or a wider one"},
-		{"fd00:244::/72", "", "--pod-cidr=fd00:244::/72: fd00:244::/72 is too small: each node gets a /64 of it; give a /64 or a wider one"},
-		{"fd00::/40", "", "--pod-cidr=fd00::/40: fd00::/40 is too large: it has more than 65536 parts of /64 for nodes; give at most a /48"},
-		{"", "10.96.0.0/29", "--service-cidr=10.96.0.0/29: 10.96.0.0/29 is too small for Services: cluster DNS has the tenth address; give a /28 or a wider one"},
-		{"", "fd00:96::/56", "--service-cidr=fd00:96::/56: fd00:96::/56 is too large for Services; give at most a /64, a /112 will do"},
+		{"10.244.0.0/16,10.245.0.0/16", "", "--pod-cidr=10.244.0.0/16,10.245.0.0/16: use one range, or one IPv4 and one IPv6 range"},
+		{"", "10.96.0.0/16,fd00:96::/112,10.97.0.0/16", "--service-cidr=10.96.0.0/16,fd00:96::/112,10.97.0.0/16: use one range, or one IPv4 and one IPv6 range"},
+		{"10.244.1.0/16", "", "--pod-cidr=10.244.1.0/16: 10.244.1.0/16 has host bits set; write 10.244.0.0/16"},
+		{"10.244.0.0/25", "", "--pod-cidr=10.244.0.0/25: 10.244.0.0/25 is too small: each node gets a /24 of it; use a /24 or a wider range"},
+		{"fd00:244::/72", "", "--pod-cidr=fd00:244::/72: fd00:244::/72 is too small: each node gets a /64 of it; use a /64 or a wider range"},
+		{"fd00::/40", "", "--pod-cidr=fd00::/40: fd00::/40 is too large: it has more than 65536 parts of /64 for nodes; use at most a /48"},
+		{"", "10.96.0.0/29", "--service-cidr=10.96.0.0/29: 10.96.0.0/29 is too small for Services: cluster DNS has the tenth address; use a /28 or a wider range"},
+		{"", "fd00:96::/56", "--service-cidr=fd00:96::/56: fd00:96::/56 is too large for Services; use at most a /64; a /112 is usually enough"},
 		{"10.0.0.0/8", "10.96.0.0/16", "--service-cidr=10.96.0.0/16: 10.96.0.0/16 overlaps 10.0.0.0/8 of --pod-cidr; choose another"},
 		{"10.244.0.0/16,fd00:96::/56", "10.96.0.0/16,fd00:96::/112", "--service-cidr=10.96.0.0/16,fd00:96::/112: fd00:96::/112 overlaps fd00:96::/56 of --pod-cidr; choose another"},
-		{"10.244.0.0/16", "fd00:96::/112", "--service-cidr=fd00:96::/112: families must be those of --pod-cidr=10.244.0.0/16, in the same order"},
-		{"10.244.0.0/16,fd00:244::/56", "10.96.0.0/16", "--service-cidr=10.96.0.0/16: families must be those of --pod-cidr=10.244.0.0/16,fd00:244::/56, in the same order"},
-		{"10.244.0.0/16,fd00:244::/56", "fd00:96::/112,10.96.0.0/16", "--service-cidr=fd00:96::/112,10.96.0.0/16: families must be those of --pod-cidr=10.244.0.0/16,fd00:244::/56, in the same order"},
-		{"224.0.0.0/16", "", "--pod-cidr=224.0.0.0/16: 224.0.0.0/16 has no addresses that hosts can have; choose from 10.0.0.0/8 or fd00::/8"},
-		{"fe80::/64", "", "--pod-cidr=fe80::/64: fe80::/64 has no addresses that hosts can have; choose from 10.0.0.0/8 or fd00::/8"},
+		{"10.244.0.0/16", "fd00:96::/112", "--service-cidr=fd00:96::/112: IP families must match --pod-cidr=10.244.0.0/16, in the same order"},
+		{"10.244.0.0/16,fd00:244::/56", "10.96.0.0/16", "--service-cidr=10.96.0.0/16: IP families must match --pod-cidr=10.244.0.0/16,fd00:244::/56, in the same order"},
+		{"10.244.0.0/16,fd00:244::/56", "fd00:96::/112,10.96.0.0/16", "--service-cidr=fd00:96::/112,10.96.0.0/16: IP families must match --pod-cidr=10.244.0.0/16,fd00:244::/56, in the same order"},
+		{"224.0.0.0/16", "", "--pod-cidr=224.0.0.0/16: 224.0.0.0/16 is not a routable unicast range; choose from 10.0.0.0/8 or fd00::/8"},
+		{"fe80::/64", "", "--pod-cidr=fe80::/64: fe80::/64 is not a routable unicast range; choose from 10.0.0.0/8 or fd00::/8"},
 	} {
 		got := ""
 		if err := CheckRanges("--pod-cidr", prefixesOf(t, tt.pods), "--service-cidr", prefixesOf(t, tt.services)); err != nil {
@@ -64,7 +64,7 @@ func TestChooseRanges(t *testing.T) {
 		{name: "both families, Services follow", pods: "10.244.0.0/16,fd00:244::/56", wantPods: "10.244.0.0/16,fd00:244::/56", wantServices: "10.96.0.0/16,fd01:2345:6789:200::/112"},
 		{name: "both families, pods follow", services: "fd00:96::/112,10.96.0.0/16", wantPods: "fd01:2345:6789:100::/56,10.244.0.0/16", wantServices: "fd00:96::/112,10.96.0.0/16"},
 		{name: "IPv6 alone", pods: "fd00:244::/56", wantPods: "fd00:244::/56", wantServices: "fd01:2345:6789:200::/112"},
-		{name: "taken", pods: "10.1.0.0/16,fd00:244::/56", taken: []string{"fd00:244:0:4::/64"}, fail: "--pod-cidr=10.1.0.0/16,fd00:244::/56 overlaps fd00:244:0:4::/64 of another; choose another, or leave it out"},
+		{name: "taken", pods: "10.1.0.0/16,fd00:244::/56", taken: []string{"fd00:244:0:4::/64"}, fail: "--pod-cidr=10.1.0.0/16,fd00:244::/56 overlaps fd00:244:0:4::/64 of another; choose another, or remove the setting"},
 		{name: "node among pods", pods: "192.0.0.0/12", fail: "range 192.0.0.0/12 contains 192.0.2.1, an address of this host; choose another with --pod-cidr or --service-cidr"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -105,7 +105,7 @@ func TestSetNodeIPs(t *testing.T) {
 		t.Errorf("%v, %v: want the order of the cluster's families", c.NodeIPs, err)
 	}
 	for want, given := range map[string][]netip.Addr{
-		"--node-ip=192.0.2.1,192.0.2.2: give one address of each family":                        {four, four.Next()},
+		"--node-ip=192.0.2.1,192.0.2.2: use one address per IP family":                          {four, four.Next()},
 		"range 10.244.0.0/16 contains 10.244.7.7, an address of this host; choose another with": {netip.MustParseAddr("10.244.7.7"), six},
 	} {
 		if err := SetNodeIPs(c, given); err == nil || !strings.HasPrefix(err.Error(), want) {
@@ -113,7 +113,7 @@ func TestSetNodeIPs(t *testing.T) {
 		}
 	}
 	c = &config.Config{PodCIDRs: prefixesOf(t, "10.244.0.0/16"), ServiceCIDRs: prefixesOf(t, "10.96.0.0/16")}
-	want := "--node-ip=192.0.2.1,2001:db8::1: 2001:db8::1 is of a family that the cluster's pods (10.244.0.0/16) have not; leave it out"
+	want := "--node-ip=192.0.2.1,2001:db8::1: 2001:db8::1 does not match the IP family of pod CIDR 10.244.0.0/16; remove it"
 	if err := SetNodeIPs(c, []netip.Addr{four, six}); err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}

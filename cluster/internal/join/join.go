@@ -21,12 +21,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/host/netlink"
 	"github.com/skiff-k8s/skiff/kubelet/certificates"
 )
@@ -58,6 +58,8 @@ type JoinOptions struct {
 	// RuntimeEndpoint is the CRI socket of another runtime; empty: the built-in one.
 	RuntimeEndpoint string
 
+	// Settings take precedence over the fields above.
+	Settings settings.Given
 	// Progress gets lines about what is waited for.
 	Progress io.Writer
 	Logger   *slog.Logger
@@ -67,6 +69,7 @@ type JoinOptions struct {
 // is: who has joined has an identity of its own and needs no token again. A server that
 // cannot be reached is tried until ctx ends.
 func Join(ctx context.Context, o JoinOptions) (*config.NodeConfig, error) {
+	o.collectSettings()
 	server, err := ServerURL(o.Server)
 	if err != nil {
 		return nil, err
@@ -93,8 +96,12 @@ func Join(ctx context.Context, o JoinOptions) (*config.NodeConfig, error) {
 
 // rejoin takes up a node that has joined; flags count for more than what is stored.
 func rejoin(ctx context.Context, o JoinOptions, n *config.NodeConfig, server string) (*config.NodeConfig, error) {
-	if o.NodeName != "" && o.NodeName != n.NodeName {
-		return nil, fmt.Errorf("--data-dir %s is node %q, not %q; use another --data-dir", o.Dir, n.NodeName, o.NodeName)
+	state, err := StateOf(n, false)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.applySettings(n, state); err != nil {
+		return nil, err
 	}
 	if server != "" {
 		n.Server = server
@@ -102,23 +109,17 @@ func rejoin(ctx context.Context, o JoinOptions, n *config.NodeConfig, server str
 	if err := FollowAddresses(n, o.NodeIPs); err != nil {
 		return nil, err
 	}
-	if o.RuntimeEndpoint != "" {
-		n.RuntimeEndpoint = o.RuntimeEndpoint
-	}
-	if o.PlainHTTPRegistries != nil {
-		n.PlainHTTPRegistries = o.PlainHTTPRegistries
-	}
-	if _, err := n.PodNetwork.Change(o.PodNetwork); err != nil {
-		return nil, err
-	}
 	cert, err := admin.ClientStore((config.Paths{Dir: o.Dir})).Load()
 	switch {
 	case err == nil && time.Now().Before(cert.Leaf.NotAfter):
+		if err := o.refreshSettings(ctx, n); err != nil {
+			return nil, err
+		}
 		return n, n.Save(o.Dir)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	case o.Token == "" && err == nil:
-		return nil, fmt.Errorf("the certificate of node %q ended at %s, while the node was off; %s (if that time is still to come, set this machine's clock right instead)",
+		return nil, fmt.Errorf("the certificate of node %q expired at %s while the node was off; %s (if that time is in the future, correct this machine's clock instead)",
 			n.NodeName, cert.Leaf.NotAfter.UTC().Format(time.RFC3339), admin.JoinAgain(o.Dir))
 	}
 	if o.Server == "" {
@@ -131,22 +132,12 @@ func rejoin(ctx context.Context, o JoinOptions, n *config.NodeConfig, server str
 	return n, o.enroll(ctx, n, token)
 }
 
-// Unused refuses a directory that is something else's.
+// Unused rejects a directory that a joining machine cannot use.
 func Unused(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("--data-dir: %w", err)
+	if _, err := os.Stat(config.Paths{Dir: dir}.Config()); err == nil {
+		return fmt.Errorf("--data-dir %s holds a cluster of its own; use another directory to join one", dir)
 	}
-	for _, e := range entries {
-		switch e.Name() {
-		case "cluster.json":
-			return fmt.Errorf("--data-dir %s holds a cluster of its own; use another directory to join one", dir)
-		case "log", "lost+found", "run":
-		default:
-			return fmt.Errorf("--data-dir %s holds %q but no node.json: not a skiff data directory; use an empty or new one", dir, e.Name())
-		}
-	}
-	return nil
+	return config.CheckUnused(dir, "node.json")
 }
 
 // ServerURL reads what --server says.
@@ -159,10 +150,10 @@ func ServerURL(s string) (string, error) {
 	}
 	u, err := url.Parse(s)
 	if err != nil || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-		return "", fmt.Errorf("--server %q is no server such as https://192.0.2.1:6443", s)
+		return "", fmt.Errorf("--server %q is not a server URL such as https://192.0.2.1:6443", s)
 	}
 	if u.Scheme != "https" {
-		return "", fmt.Errorf("--server %q: the API is served by https only", s)
+		return "", fmt.Errorf("--server %q: the API is served over https only", s)
 	}
 	port := u.Port()
 	if port == "" {
@@ -177,7 +168,7 @@ func (o *JoinOptions) ParsedToken() (admin.Token, error) {
 		return admin.Token{}, errors.New("--server is required: the URL that skiff token create prints on the server")
 	}
 	if o.Token == "" {
-		return admin.Token{}, errors.New("--token is required: skiff token create makes one on the server")
+		return admin.Token{}, errors.New("--token is required: create one with skiff token create on the server")
 	}
 	t, err := admin.ParseToken(o.Token)
 	if err != nil {
@@ -189,24 +180,20 @@ func (o *JoinOptions) ParsedToken() (admin.Token, error) {
 			return admin.Token{}, fmt.Errorf("--ca-cert-hash %w", err)
 		}
 		if t.CAHash != "" && t.CAHash != hash {
-			return admin.Token{}, errors.New("--ca-cert-hash differs from the hash in --token; leave one of them out")
+			return admin.Token{}, errors.New("--ca-cert-hash differs from the hash in --token; remove one of them")
 		}
 		t.CAHash = hash
 	}
 	if t.CAHash == "" && !o.SkipCA {
-		return admin.Token{}, errors.New("--token has no hash of the cluster's CA, without which anyone can pass for the server: use the whole token of skiff token create, add --ca-cert-hash, or take the risk with --insecure-skip-ca-verification")
+		return admin.Token{}, errors.New("--token has no hash of the cluster's CA, so anyone could impersonate the server: use the whole token from skiff token create, add --ca-cert-hash, or accept the risk with --insecure-skip-ca-verification")
 	}
 	return t, nil
 }
 
 // newNode is the node before it knows the cluster.
 func (o *JoinOptions) newNode(server string) (*config.NodeConfig, error) {
-	n := &config.NodeConfig{
-		NodeName: o.NodeName, NodeIPs: o.NodeIPs, Server: server, KubeletPort: config.DefaultKubeletPort,
-		Labels: o.Labels, Taints: o.Taints, Capacity: o.Capacity,
-		PlainHTTPRegistries: o.PlainHTTPRegistries, CgroupRoot: o.CgroupRoot, RuntimeEndpoint: o.RuntimeEndpoint,
-	}
-	if _, err := n.PodNetwork.Change(o.PodNetwork); err != nil {
+	n := &config.NodeConfig{Server: server, KubeletPort: config.DefaultKubeletPort, Capacity: o.Capacity}
+	if err := o.applySettings(n, settings.New); err != nil {
 		return nil, err
 	}
 	var err error
@@ -214,8 +201,6 @@ func (o *JoinOptions) newNode(server string) (*config.NodeConfig, error) {
 		if n.NodeName, err = config.HostNodeName(); err != nil {
 			return nil, err
 		}
-	} else if errs := validation.IsDNS1123Subdomain(n.NodeName); len(errs) > 0 {
-		return nil, fmt.Errorf("--node-name %q: %s", n.NodeName, strings.Join(errs, "; "))
 	}
 	id, err := config.RandomID()
 	if err != nil {
@@ -239,7 +224,7 @@ func (o *JoinOptions) enroll(ctx context.Context, n *config.NodeConfig, token ad
 		Host: n.Server, UserAgent: "skiff", BearerToken: token.Bearer(), TLSClientConfig: rest.TLSClientConfig{CAData: ca}, Timeout: time.Minute,
 	})
 	if err != nil {
-		return fmt.Errorf("make client: %w", err)
+		return fmt.Errorf("create client: %w", err)
 	}
 	if err := NameFree(ctx, client, n.NodeName); err != nil {
 		return Explain(n.Server, err)
@@ -247,13 +232,20 @@ func (o *JoinOptions) enroll(ctx context.Context, n *config.NodeConfig, token ad
 	if err := readSettings(ctx, n, client, ca); err != nil {
 		return Explain(n.Server, err)
 	}
+	_, shared, err := readShared(ctx, client)
+	if err != nil {
+		return Explain(n.Server, err)
+	}
+	if err := o.inherit(n, shared); err != nil {
+		return err
+	}
 	if len(o.NodeIPs) == 0 {
 		addFamilies(n, netlink.DefaultAddressOf)
 	}
 	if err := CheckNode(n); err != nil {
 		return err
 	}
-	fmt.Fprintf(o.Progress, "the cluster knows the token; waiting for the certificate of node %s\n", n.NodeName)
+	fmt.Fprintf(o.Progress, "token accepted; waiting for the certificate of node %s\n", n.NodeName)
 	cert, key, err := certificates.Request(ctx, client, &x509.CertificateRequest{Subject: admin.NodeSubject(n.NodeName)},
 		certificatesv1.KubeAPIServerClientKubeletSignerName, certificatesv1.UsageClientAuth, o.Logger)
 	if err != nil {
@@ -283,7 +275,7 @@ func NameFree(ctx context.Context, client kubernetes.Interface, name string) err
 		return fmt.Errorf("look for node %s: %w", name, err)
 	}
 	if i := slices.IndexFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady }); i >= 0 && node.Status.Conditions[i].Status != corev1.ConditionUnknown {
-		return fmt.Errorf("node name %q is taken by a node that lives (machine %s); choose another with --node-name, or take that one away first: kubectl delete node %s",
+		return fmt.Errorf("node name %q is taken by a running node (machine %s); choose another with --node-name, or delete that node first: kubectl delete node %s",
 			name, node.Status.NodeInfo.MachineID, name)
 	}
 	return nil
@@ -298,7 +290,7 @@ func CheckNode(n *config.NodeConfig) error {
 		}{{"pods", n.PodCIDRs}, {"Services", n.ServiceCIDRs}} {
 			for _, c := range l.cidrs {
 				if c.Contains(ip) {
-					return fmt.Errorf("the node's address %s is among those of the cluster's %s (%s): give another with --node-ip, or make the cluster with other CIDRs", ip, l.what, c)
+					return fmt.Errorf("the node's address %s is inside the range of the cluster's %s (%s): set another with --node-ip, or create the cluster with other CIDRs", ip, l.what, c)
 				}
 			}
 		}
@@ -314,7 +306,7 @@ func pinned(bundle []byte, hash, server string) ([]byte, error) {
 	}
 	i := slices.Index(hashes, hash)
 	if i < 0 {
-		return nil, fmt.Errorf("%s has another CA than the token says (%s, not %s): it is another cluster, or something between it and this machine; use the join command of this cluster (skiff token create)",
+		return nil, fmt.Errorf("%s has a CA that does not match the token (%s, not %s): it is another cluster, or the connection is being intercepted; use the join command of this cluster (skiff token create)",
 			server, strings.Join(hashes, " "), hash)
 	}
 	for ; ; i-- {

@@ -42,7 +42,7 @@ func TestClock(t *testing.T) {
 		{now.Add(2 * time.Hour), "2h0m0s behind"}, {now.Add(-48 * time.Hour), "48h0m0s ahead of"},
 	} {
 		err := checkClock(c.there.Format(http.TimeFormat), now)
-		if (err == nil) != (c.want == "") || err != nil && !(strings.Contains(err.Error(), c.want) && strings.Contains(err.Error(), "set the clock")) {
+		if (err == nil) != (c.want == "") || err != nil && !(strings.Contains(err.Error(), c.want) && strings.Contains(err.Error(), "correct the clock")) {
 			t.Errorf("there %s: %v, want %q", c.there, err, c.want)
 		}
 	}

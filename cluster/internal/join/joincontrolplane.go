@@ -15,6 +15,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/certs"
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 )
 
 // ControlPlaneJoin says which cluster a machine becomes a further control plane of.
@@ -36,14 +37,18 @@ type joinSettings struct {
 	SigningDuration metav1.Duration      `json:"signingDuration,omitzero"`
 	APIPort         uint16               `json:"apiPort"`
 	KubeletPort     uint16               `json:"kubeletPort"`
+	Shared          settings.Shared      `json:"shared,omitzero"`
 }
 
 // UploadCerts puts what a further control plane needs into the cluster, and returns the key to it.
 func UploadCerts(ctx context.Context, c *config.Config, p config.Paths, client kubernetes.Interface) (key string, err error) {
 	if c.ControlPlaneEndpoint == "" {
-		return "", errors.New("this cluster has one control plane: start it with skiff server --control-plane-endpoint HOST:PORT, which leads to whichever runs, before others join")
+		return "", errors.New("this cluster has one control plane: start it with skiff server --control-plane-endpoint HOST:PORT (a load balancer for the API servers) before others join")
 	}
 	set := joinSettings{Etcd: c.Etcd, SigningDuration: c.SigningDuration, APIPort: c.APIPort, KubeletPort: c.KubeletPort}
+	if set.Shared, err = settings.Share(c, settings.ControlPlanes); err != nil {
+		return "", err
+	}
 	if c.Etcd == nil {
 		admin, err := admin.EtcdAdmin(c, p)
 		if err != nil {
@@ -75,34 +80,34 @@ func JoinControlPlaneCommand(c *config.Config, t admin.Token, key string) string
 }
 
 // ReadJoin takes the cluster's settings from where kubeadm and skiff keep them.
-func ReadJoin(ctx context.Context, c *config.Config, client kubernetes.Interface, ca, settings []byte) error {
+func ReadJoin(ctx context.Context, c *config.Config, client kubernetes.Interface, ca, encoded []byte) (settings.Shared, error) {
 	cm, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "kubeadm-config", metav1.GetOptions{})
 	if err != nil {
-		return fmt.Errorf("read the cluster's settings (ConfigMap kube-system/kubeadm-config): %w", err)
+		return settings.Shared{}, fmt.Errorf("read the cluster's settings (ConfigMap kube-system/kubeadm-config): %w", err)
 	}
 	var said struct{ ControlPlaneEndpoint string }
 	if err := yaml.Unmarshal([]byte(cm.Data["ClusterConfiguration"]), &said); err != nil {
-		return fmt.Errorf("read the cluster's settings: ConfigMap kube-system/kubeadm-config: %w", err)
+		return settings.Shared{}, fmt.Errorf("read the cluster's settings: ConfigMap kube-system/kubeadm-config: %w", err)
 	}
 	if said.ControlPlaneEndpoint == "" {
-		return errors.New("the cluster has no control-plane endpoint, so that others cannot join its control plane: start it with skiff server --control-plane-endpoint")
+		return settings.Shared{}, errors.New("the cluster has no control-plane endpoint, so other control planes cannot join: start it with skiff server --control-plane-endpoint")
 	}
 	var n config.NodeConfig
 	if err := readSettings(ctx, &n, client, ca); err != nil {
-		return err
+		return settings.Shared{}, err
 	}
 	var set joinSettings
-	if len(settings) > 0 {
-		if err := json.Unmarshal(settings, &set); err != nil {
-			return fmt.Errorf("read the cluster's settings from secret %s: %w", certs.SecretName, err)
+	if len(encoded) > 0 {
+		if err := json.Unmarshal(encoded, &set); err != nil {
+			return settings.Shared{}, fmt.Errorf("read the cluster's settings from secret %s: %w", certs.SecretName, err)
 		}
 	}
 	if set.APIPort == 0 {
-		return fmt.Errorf("secret kube-system/%s was made by another program than skiff; make it anew on a control plane: skiff token create --control-plane", certs.SecretName)
+		return settings.Shared{}, fmt.Errorf("secret kube-system/%s was not created by skiff; recreate it on a control plane: skiff token create --control-plane", certs.SecretName)
 	}
 	c.ControlPlaneEndpoint = said.ControlPlaneEndpoint
 	c.PodCIDRs, c.ServiceCIDRs, c.Domain = n.PodCIDRs, n.ServiceCIDRs, n.Domain
 	c.APIPort, c.KubeletPort, c.SigningDuration, c.Etcd = set.APIPort, set.KubeletPort, set.SigningDuration, set.Etcd
 	c.Joined = &config.JoinedFrom{EtcdMembers: set.EtcdMembers}
-	return nil
+	return set.Shared, nil
 }

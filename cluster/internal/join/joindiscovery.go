@@ -80,11 +80,11 @@ func trusted(info *corev1.ConfigMap, token admin.Token, server string) ([]byte, 
 	case "":
 		return nil, unknownToken(server)
 	}
-	return nil, fmt.Errorf("%s does not know the secret of the token %s: it is another cluster, or something between it and this machine", server, token.ID)
+	return nil, fmt.Errorf("%s does not know the secret of the token %s: it is another cluster, or the connection is being intercepted", server, token.ID)
 }
 
 func unknownToken(server string) error {
-	return fmt.Errorf("%s does not know the token, or it has expired; make another there: skiff token create", server)
+	return fmt.Errorf("%s does not know the token, or it has expired; create a new one on the server: skiff token create", server)
 }
 
 // FetchInfo reads cluster-info as anyone may; without a CA whoever answers is not believed.
@@ -98,7 +98,7 @@ func FetchInfo(ctx context.Context, server string, ca []byte) (*corev1.ConfigMap
 	defer client.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, server+clusterInfoPath, nil)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", server, err)
+		return nil, fmt.Errorf("request %s: %w", server, err)
 	}
 	req.Header.Set("Accept", "application/json")
 	resp, err := client.Do(req)
@@ -111,16 +111,16 @@ func FetchInfo(ctx context.Context, server string, ca []byte) (*corev1.ConfigMap
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil {
-		return nil, fmt.Errorf("%w: read the answer of %s: %w", ErrNotYet, server, err)
+		return nil, fmt.Errorf("%w: read the response of %s: %w", ErrNotYet, server, err)
 	}
 	switch {
 	case resp.StatusCode == http.StatusOK:
 	case resp.StatusCode == http.StatusTooManyRequests, resp.StatusCode >= 500:
-		return nil, fmt.Errorf("%w: %s says %s", ErrNotYet, server, resp.Status)
+		return nil, fmt.Errorf("%w: %s returned %s", ErrNotYet, server, resp.Status)
 	case resp.StatusCode == http.StatusNotFound && strings.Contains(string(body), `"cluster-info"`):
-		return nil, fmt.Errorf("%w: %s has not published what joining nodes need (ConfigMap kube-public/cluster-info)", ErrNotYet, server)
+		return nil, fmt.Errorf("%w: %s has not published its discovery information (ConfigMap kube-public/cluster-info)", ErrNotYet, server)
 	default:
-		return nil, fmt.Errorf("%s says %s for %s: it is no API server that nodes can join", server, resp.Status, clusterInfoPath)
+		return nil, fmt.Errorf("%s returned %s for %s: it is not an API server that nodes can join", server, resp.Status, clusterInfoPath)
 	}
 	var info corev1.ConfigMap
 	if err := json.Unmarshal(body, &info); err != nil {
@@ -142,7 +142,7 @@ func checkClock(date string, now time.Time) error {
 	if off <= clockTolerance {
 		return nil
 	}
-	return fmt.Errorf("this machine's clock is %s %s the server's (%s here, %s there), so that certificates and tokens would not be good: set the clock of whichever is wrong (timedatectl set-ntp true)",
+	return fmt.Errorf("this machine's clock is %s %s the server's (%s here, %s there), so certificates and tokens would be invalid: correct the clock that is wrong (timedatectl set-ntp true)",
 		off.Round(time.Second), how, now.UTC().Format(time.RFC3339), there.UTC().Format(time.RFC3339))
 }
 
@@ -157,18 +157,18 @@ func Explain(server string, err error) error {
 	var dns *net.DNSError
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Errorf("the certificate of %s is good from %s to %s, and this machine's clock says %s: set the clock right, or start the server anew so that it renews its certificate", server,
+		return fmt.Errorf("the certificate of %s is valid from %s to %s, but this machine's time is %s: correct the clock, or restart the server to renew its certificate", server,
 			invalid.Cert.NotBefore.UTC().Format(time.RFC3339), invalid.Cert.NotAfter.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
 	case errors.As(err, &name):
 		return fmt.Errorf("the certificate of %s is not for that name (%w); use one of its names, or start the server with --tls-san", server, name)
 	case errors.As(err, &unknown):
-		return fmt.Errorf("the certificate of %s is not signed by the cluster's CA: something is between it and this machine, or the address is another server's", server)
+		return fmt.Errorf("the certificate of %s is not signed by the cluster's CA: the connection is being intercepted, or the address belongs to another server", server)
 	case errors.As(err, &record), err != nil && strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return fmt.Errorf("%s does not speak TLS: it is no API server", server)
+		return fmt.Errorf("%s does not speak TLS, so it is not an API server", server)
 	case apierrors.IsUnauthorized(err):
 		return unknownToken(server)
 	case apierrors.IsForbidden(err):
-		return fmt.Errorf("the token does not let nodes join (%w); make another: skiff token create", err)
+		return fmt.Errorf("the token does not let nodes join (%w); create another: skiff token create", err)
 	case errors.As(err, &dns), errors.As(err, &network), errors.Is(err, context.DeadlineExceeded), errors.Is(err, io.EOF):
 		return fmt.Errorf("%w: %s cannot be reached: %w", ErrNotYet, server, err)
 	}
@@ -192,7 +192,7 @@ func (o *JoinOptions) untilReached(ctx context.Context, server string, try func(
 		}
 		if text := err.Error(); text != last || time.Since(told) >= unreachableSay {
 			last, told = text, time.Now()
-			fmt.Fprintf(o.Progress, "%s; trying again, Ctrl-C ends it\n", strings.TrimPrefix(text, ErrNotYet.Error()+": "))
+			fmt.Fprintf(o.Progress, "%s; trying again, Ctrl-C cancels\n", strings.TrimPrefix(text, ErrNotYet.Error()+": "))
 		}
 		select {
 		case <-ctx.Done():

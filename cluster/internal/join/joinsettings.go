@@ -74,7 +74,7 @@ func readSettings(ctx context.Context, n *config.NodeConfig, client kubernetes.I
 
 func subnets(field, list string) ([]netip.Prefix, error) {
 	if list == "" {
-		return nil, fmt.Errorf("ConfigMap kube-system/kubeadm-config: networking.%s is empty; the cluster must say it", field)
+		return nil, fmt.Errorf("ConfigMap kube-system/kubeadm-config: networking.%s is empty; set it there", field)
 	}
 	out, err := config.ParsePrefixes(strings.Split(list, ","))
 	if err != nil {
@@ -143,7 +143,7 @@ func AddressTowards(server string) (netip.Addr, error) {
 	}
 	a, err := config.HostAddress()
 	if err != nil {
-		return a, errors.Join(err, errors.New("give it with --node-ip"))
+		return a, errors.Join(err, errors.New("set it with --node-ip"))
 	}
 	return a, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/kubelet"
 )
@@ -31,7 +32,7 @@ func newKubelet(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 	}
 	clients := x509.NewCertPool()
 	clients.AppendCertsFromPEM(creds.CA)
-	return kubelet.New(kubelet.Config{
+	cfg := kubelet.Config{
 		NodeName: n.NodeName, Client: client, HeartbeatClient: heartbeat,
 		RuntimeEndpoint: n.RuntimeSocket(p), Owner: owner(n),
 		RootDir: p.Kubelet(), PodLogsDir: p.PodLogs(), ContainerLogsDir: p.ContainerLogs(), ManifestDir: p.StaticPods(),
@@ -43,7 +44,11 @@ func newKubelet(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 		Labels: n.Labels, Taints: n.Taints, Capacity: n.Capacity, Share: func() int64 { return machineShare(p, log) },
 		ResolvConf: resolvConf(n),
 		CgroupRoot: n.CgroupRoot, Profiling: true, Logger: log,
-	})
+	}
+	if err := settings.ApplyArgs(settings.KubeletArgs, n.AsConfig(), args, &cfg); err != nil {
+		return nil, err
+	}
+	return kubelet.New(cfg)
 }
 
 // machineShare reads how many nodes this host is divided among; nobody said means the node is

@@ -78,14 +78,14 @@ func (r *runtimeCNI) write(cidrs []netip.Prefix) error {
 		return err
 	}
 	if !r.mapsPorts {
-		r.log.Warn("pods have no host ports: the plugin that makes them needs iptables, which is not installed")
+		r.log.Warn("pods have no host ports: the portmap plugin needs iptables, which is not installed")
 	}
 	text, err := cniConfiguration(cidrs, r.state, r.mapsPorts)
 	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
-		return fmt.Errorf("make the directory of CNI configurations: %w", err)
+		return fmt.Errorf("create the directory for CNI configurations: %w", err)
 	}
 	return config.WriteDurably(filepath.Join(r.dir, r.name), text, 0o644)
 }

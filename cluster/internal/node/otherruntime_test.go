@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
@@ -68,21 +67,9 @@ func TestRuntimeCNI(t *testing.T) {
 	}
 }
 
-func TestUseRuntime(t *testing.T) {
-	c := &config.Config{RuntimeEndpoint: "unix:///old"}
-	for _, bad := range []string{"/run/c.sock", "tcp://x", "unix://c.sock", "x"} {
-		if err := c.UseRuntime(bad); err == nil || !strings.Contains(err.Error(), "--container-runtime-endpoint="+bad) {
-			t.Errorf("%s: %v", bad, err)
-		}
-	}
-	if err := c.UseRuntime("unix:///run/c.sock"); err != nil || c.RuntimeEndpoint != "unix:///run/c.sock" {
-		t.Errorf("%v %q", err, c.RuntimeEndpoint)
-	}
-	if n := (&config.NodeConfig{ClusterID: "0123456789", NodeName: "n", RuntimeEndpoint: c.RuntimeEndpoint}); owner(n) != "01234567.n" {
+func TestOwnerOfPods(t *testing.T) {
+	if n := (&config.NodeConfig{ClusterID: "0123456789", NodeName: "n", RuntimeEndpoint: "unix:///run/c.sock"}); owner(n) != "01234567.n" {
 		t.Errorf("owner %q", owner(n))
-	}
-	if err := c.UseRuntime("built-in"); err != nil || c.RuntimeEndpoint != "" {
-		t.Errorf("%v %q", err, c.RuntimeEndpoint)
 	}
 	if n := (&config.NodeConfig{ClusterID: "0123456789", NodeName: "n"}); owner(n) != "" {
 		t.Errorf("owner %q", owner(n))

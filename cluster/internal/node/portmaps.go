@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/cluster/portmap"
 	"github.com/skiff-k8s/skiff/component"
 )
@@ -24,12 +25,12 @@ func newPortMaps(c *config.Config, log *slog.Logger) (component.Component, error
 func addPortMaps(group *component.Group, n *config.NodeConfig, p config.Paths, log *slog.Logger) error {
 	c, err := config.Load(p.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return settings.OfNode(n, nil).Record(p, config.Node)
 	}
 	if err != nil {
 		return err
 	}
-	if err := c.NoteSettings(p, config.Node); err != nil {
+	if err := settings.OfNode(n, c).Record(p, config.Node); err != nil {
 		return err
 	}
 	maps, err := newPortMaps(c, log.With("component", "ports"))

@@ -35,7 +35,7 @@ func ProcessIdentity() (string, error) {
 func RemoteClients(cfg *rest.Config) (controllers.Clients, error) {
 	hc, err := rest.HTTPClientFor(cfg)
 	if err != nil {
-		return controllers.Clients{}, fmt.Errorf("make client: %w", err)
+		return controllers.Clients{}, fmt.Errorf("create client: %w", err)
 	}
 	return ClientsFor(cfg, hc)
 }

@@ -38,11 +38,11 @@ func Poll(ctx context.Context, every time.Duration, try func(context.Context) er
 func ClientsFor(cfg *rest.Config, hc *http.Client) (controllers.Clients, error) {
 	client, err := kubernetes.NewForConfigAndClient(cfg, hc)
 	if err != nil {
-		return controllers.Clients{}, fmt.Errorf("make client (%s): %w", cfg.UserAgent, err)
+		return controllers.Clients{}, fmt.Errorf("create client (%s): %w", cfg.UserAgent, err)
 	}
 	meta, err := metadata.NewForConfigAndClient(metadata.ConfigFor(cfg), hc)
 	if err != nil {
-		return controllers.Clients{}, fmt.Errorf("make metadata client (%s): %w", cfg.UserAgent, err)
+		return controllers.Clients{}, fmt.Errorf("create metadata client (%s): %w", cfg.UserAgent, err)
 	}
 	return controllers.Clients{Kubernetes: client, Metadata: meta}, nil
 }
@@ -58,7 +58,7 @@ func NewClient(server string, identity rest.TLSClientConfig, dial func(context.C
 	}
 	client, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("make client: %w", err)
+		return nil, fmt.Errorf("create client: %w", err)
 	}
 	return client, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func imageCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "image", Short: "Load, list and remove images of a running cluster's nodes"}
+	cmd := &cobra.Command{Use: "image", Short: "Manage the images on this host's nodes"}
 	cmd.AddCommand(imageLoadCommand(), imageListCommand(), imageRemoveCommand())
 	return cmd
 }
@@ -31,7 +31,7 @@ type runtimes struct {
 
 func (r *runtimes) flags(cmd *cobra.Command) {
 	r.target.flags(cmd)
-	cmd.Flags().StringVar(&r.node, "node", "", "one node of this host; none: all of them")
+	cmd.Flags().StringVar(&r.node, "node", "", "node on this host (default all)")
 }
 
 // each connects to the runtimes, one after the other.
@@ -41,7 +41,7 @@ func (r *runtimes) each(cmd *cobra.Command, do func(ctx context.Context, node st
 	}
 	conf, err := cluster.Load(r.dir)
 	if err != nil {
-		return fmt.Errorf("no cluster in %s; start one with skiff up, or name one with --name or --data-dir", r.dir)
+		return fmt.Errorf("no cluster in %s; start one with skiff up, or select one with --name or --data-dir", r.dir)
 	}
 	sockets := conf.RuntimeSockets(cluster.Paths{Dir: r.dir})
 	if r.node != "" {
@@ -53,7 +53,7 @@ func (r *runtimes) each(cmd *cobra.Command, do func(ctx context.Context, node st
 	}
 	for _, node := range slices.Sorted(maps.Keys(sockets)) {
 		if _, err := os.Stat(sockets[node]); err != nil {
-			return fmt.Errorf("node %s of cluster %q does not run (no socket %s); start it with skiff up", node, r.name, sockets[node])
+			return fmt.Errorf("node %s of cluster %q is not running (no socket %s); start it with skiff up", node, r.name, sockets[node])
 		}
 		c, err := containers.Dial(sockets[node])
 		if err != nil {
@@ -159,7 +159,7 @@ func imageRemoveCommand() *cobra.Command {
 			}
 			for _, name := range args {
 				if !removed[name] {
-					return fmt.Errorf("no image %s; skiff image ls shows what is there", name)
+					return fmt.Errorf("no image %s; skiff image ls lists the images", name)
 				}
 				fmt.Fprintln(cmd.OutOrStdout(), name)
 			}

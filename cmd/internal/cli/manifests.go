@@ -14,7 +14,7 @@ import (
 func manifestsCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use: "manifests", Short: "Show what became of the files in the data directory's manifests folder", Args: cobra.NoArgs,
+		Use: "manifests", Short: "Show the status of automatically applied manifests", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := t.resolve(cmd); err != nil {
 				return err

@@ -17,7 +17,7 @@ import (
 // nodeCommand is the set of a cluster's nodes on this host; by itself it is what skiff up starts
 // to run the first one.
 func nodeCommand() *cobra.Command {
-	cmd := roleCommand(cluster.Node, "Add, list and remove nodes of a cluster on this host (alone: run one, as skiff up does)", cluster.RunNode)
+	cmd := roleCommand(cluster.Node, "Manage the nodes on this host", componentArgs.RunNode)
 	cmd.AddCommand(nodeAddCommand(), nodeListCommand(), nodeRemoveCommand())
 	return cmd
 }
@@ -27,7 +27,7 @@ func nodeAddCommand() *cobra.Command {
 	var labels map[string]string
 	var taintList []string
 	cmd := &cobra.Command{
-		Use: "add [NAME]", Short: "Add a node to a running cluster, in a network namespace of this host", Args: cobra.MaximumNArgs(1),
+		Use: "add [NAME]", Short: "Add a node in a network namespace on this host", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := t.resolve(cmd); err != nil {
 				return err
@@ -87,7 +87,7 @@ func nodeRemoveCommand() *cobra.Command {
 	var force bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use: "rm NAME", Short: "Drain a node of this host and take it away", Args: cobra.ExactArgs(1),
+		Use: "rm NAME", Short: "Drain and remove a node on this host", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := t.resolve(cmd); err != nil {
 				return err
@@ -96,7 +96,7 @@ func nodeRemoveCommand() *cobra.Command {
 		},
 	}
 	t.flags(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "evict pods that no controller would make again elsewhere, too")
-	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Minute, "how long evictions may take, which respect disruption budgets; 0: for ever")
+	cmd.Flags().BoolVar(&force, "force", false, "also evict pods that have no controller")
+	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Minute, "time limit for the drain, which respects PodDisruptionBudgets; 0 means no limit")
 	return cmd
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/skiff-k8s/skiff/version"
 )
 
+// Main runs the command line, and exits with status 1 on an error.
 func Main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -40,15 +41,20 @@ func root() *cobra.Command {
 			HiddenDefaultCmd: true,
 		},
 	}
-	cmd.AddCommand(upCommand(), downCommand(), serverCommand(), agentCommand(), tokenCommand(), etcdCommand(), checkCommand(), manifestsCommand(), imageCommand(), versionCommand(),
-		controlPlaneCommand(), nodeCommand(), components.ContainersCommand(),
-		components.KubeAPIServerCommand(), components.KubeSchedulerCommand(), components.KubeControllerManagerCommand(), components.CloudControllerManagerCommand(), components.KubeletCommand(), components.KubeProxyCommand())
+	addGroup(cmd, "Local clusters", upCommand(), downCommand(), checkCommand(), nodeCommand(), imageCommand(), manifestsCommand())
+	addGroup(cmd, "Clusters of several machines", serverCommand(), agentCommand(), tokenCommand())
+	addGroup(cmd, "Maintenance", etcdCommand())
+	addGroup(cmd, "Standalone components", controlPlaneCommand(), components.ContainersCommand(), components.KubeAPIServerCommand(),
+		components.KubeSchedulerCommand(), components.KubeControllerManagerCommand(), components.CloudControllerManagerCommand(),
+		components.KubeletCommand(), components.KubeProxyCommand())
+	cmd.AddCommand(versionCommand())
+	describe(cmd)
 	return cmd
 }
 
 func versionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Print skiff's version and that of the Kubernetes API it serves", Args: cobra.NoArgs,
+		Use: "version", Short: "Print the skiff and Kubernetes versions", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "skiff %s (commit %s)\nkubernetes %s\n", version.Skiff, version.Commit, version.Kubernetes)
 			return err

@@ -13,7 +13,7 @@ import (
 )
 
 func tokenCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "token", Short: "Make, list and remove the tokens by which machines join a cluster"}
+	cmd := &cobra.Command{Use: "token", Short: "Manage join tokens"}
 	cmd.AddCommand(tokenCreateCommand(), tokenListCommand(), tokenRemoveCommand())
 	return cmd
 }
@@ -25,7 +25,7 @@ func withCluster(cmd *cobra.Command, t *target, f func(*cluster.Config, cluster.
 	}
 	c, err := cluster.Load(t.dir)
 	if err != nil {
-		return fmt.Errorf("no cluster in %s; tokens are made on its server: name it with --name or --data-dir", t.dir)
+		return fmt.Errorf("no cluster in %s; run this on the server, and select the cluster with --name or --data-dir", t.dir)
 	}
 	p := cluster.Paths{Dir: t.dir}
 	cfg, err := cluster.AdminConfig(p)
@@ -34,7 +34,7 @@ func withCluster(cmd *cobra.Command, t *target, f func(*cluster.Config, cluster.
 	}
 	client, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
-		return fmt.Errorf("make client: %w", err)
+		return fmt.Errorf("create client: %w", err)
 	}
 	return f(c, p, client)
 }
@@ -45,7 +45,7 @@ func tokenCreateCommand() *cobra.Command {
 	var description string
 	printJoin, controlPlane := true, false
 	cmd := &cobra.Command{
-		Use: "create", Short: "Make a token and print the command by which a machine joins with it", Args: cobra.NoArgs,
+		Use: "create", Short: "Create a token and print the join command", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if ttl < 0 {
 				return fmt.Errorf("--ttl=%s is negative; 0 is a token that never expires", ttl)
@@ -68,10 +68,10 @@ func tokenCreateCommand() *cobra.Command {
 		},
 	}
 	t.flags(cmd)
-	cmd.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long machines can join with it; 0: for ever")
-	cmd.Flags().StringVar(&description, "description", "", "what it is for, as skiff token ls shows it")
-	cmd.Flags().BoolVar(&controlPlane, "control-plane", false, "for a machine that becomes a further control plane: also puts the cluster's keys, encrypted, where it finds them for two hours")
-	cmd.Flags().BoolVar(&printJoin, "print-join-command", true, "print the command; false: the token alone")
+	cmd.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "lifetime of the token; 0 means that it never expires")
+	cmd.Flags().StringVar(&description, "description", "", "description shown by skiff token ls")
+	cmd.Flags().BoolVar(&controlPlane, "control-plane", false, "print the command for an additional control plane, and upload the cluster's encrypted keys for two hours")
+	cmd.Flags().BoolVar(&printJoin, "print-join-command", true, "print the whole join command instead of only the token")
 	return cmd
 }
 
@@ -125,7 +125,7 @@ func expiry(at, now time.Time) string {
 func tokenRemoveCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
-		Use: "rm TOKEN...", Short: "Remove tokens; who has joined stays", Args: cobra.MinimumNArgs(1),
+		Use: "rm TOKEN...", Short: "Delete tokens; joined nodes are unaffected", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withCluster(cmd, &t, func(_ *cluster.Config, _ cluster.Paths, client kubernetes.Interface) error {
 				for _, token := range args {

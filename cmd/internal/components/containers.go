@@ -26,17 +26,17 @@ func ContainersCommand() *cobra.Command {
 	var f runtimeFlags
 	var down bool
 	cmd := &cobra.Command{
-		Use: "containers", Short: "Serve the built-in container runtime (CRI) alone, for any kubelet or crictl", Args: cobra.NoArgs,
+		Use: "containers", Short: "Run the container runtime standalone", Args: cobra.NoArgs,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.root, "root", "/var/lib/skiff-containers", "directory of images, containers and the network's address book")
-	flags.StringVar(&f.listen, "listen", "", "socket to serve at, unix:///… (default ROOT/run/cri.sock)")
-	flags.StringSliceVar(&f.podCIDRs, "pod-cidr", []string{"10.88.0.0/16"}, "addresses of sandboxes, at most one network of IPv4 and one of IPv6")
-	flags.StringVar(&f.bridge, "bridge", "skiffc", "link that joins the sandboxes, made by it")
-	flags.StringVar(&f.cgroupRoot, "cgroup-root", "/skiff-containers", "control group above those of sandboxes whose client names none")
-	flags.StringSliceVar(&f.handlers, "runtime-handler", nil, "further names that RuntimeClasses may ask for this runtime by")
+	flags.StringVar(&f.root, "root", "/var/lib/skiff-containers", "directory for images, containers and IP address allocations")
+	flags.StringVar(&f.listen, "listen", "", "socket to listen on, unix:///… (default ROOT/run/cri.sock)")
+	flags.StringSliceVar(&f.podCIDRs, "pod-cidr", []string{"10.88.0.0/16"}, "pod address range, or one range per IP family")
+	flags.StringVar(&f.bridge, "bridge", "skiffc", "name of the bridge to create for pods")
+	flags.StringVar(&f.cgroupRoot, "cgroup-root", "/skiff-containers", "parent cgroup for pods that do not specify one")
+	flags.StringSliceVar(&f.handlers, "runtime-handler", nil, "additional RuntimeClass handler names for this runtime")
 	flags.StringSliceVar(&f.plainHTTP, "plain-http-registry", nil, "registry host[:port] to pull from over plain HTTP; may be given several times")
-	flags.BoolVar(&down, "down", false, "end all that the runtime of --root has made and take it away, instead; images stay")
+	flags.BoolVar(&down, "down", false, "stop and remove the containers and network under --root, then exit; images are kept")
 	logging := bindLogging(flags)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		log, err := logging.logger(cmd)
@@ -68,7 +68,7 @@ func (f *runtimeFlags) config(log *slog.Logger) (cluster.ContainersConfig, error
 	if f.listen != "" {
 		path, ok := strings.CutPrefix(f.listen, "unix://")
 		if !ok || !filepath.IsAbs(path) {
-			return none(fmt.Errorf("--listen=%s is no unix socket; use unix:///path", f.listen))
+			return none(fmt.Errorf("--listen=%s is not a unix socket; use unix:///path", f.listen))
 		}
 		c.Socket = path
 	}
@@ -76,10 +76,10 @@ func (f *runtimeFlags) config(log *slog.Logger) (cluster.ContainersConfig, error
 	for _, s := range f.podCIDRs {
 		p, err := netip.ParsePrefix(s)
 		if err != nil {
-			return none(fmt.Errorf("--pod-cidr=%s is no network such as 10.88.0.0/16", s))
+			return none(fmt.Errorf("--pod-cidr=%s is not a CIDR such as 10.88.0.0/16", s))
 		}
 		if other, twice := families[p.Addr().Is6()]; twice {
-			return none(fmt.Errorf("--pod-cidr=%s: %s is of the same family; give at most one of each", s, other))
+			return none(fmt.Errorf("--pod-cidr=%s: %s has the same IP family; use one range per family", s, other))
 		}
 		families[p.Addr().Is6()] = s
 		c.PodCIDRs = append(c.PodCIDRs, p)

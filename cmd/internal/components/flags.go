@@ -104,7 +104,7 @@ func settle(flags *pflag.FlagSet, log *slog.Logger) error {
 		case !v.refused:
 			log.Warn("flag has no effect", "flag", "--"+f.Name, "because", v.why)
 		case !v.off():
-			err = fmt.Errorf("--%s=%s is not supported: %s; leave it out", f.Name, v, v.why)
+			err = fmt.Errorf("--%s=%s is not supported: %s; remove it", f.Name, v, v.why)
 		}
 	})
 	return err

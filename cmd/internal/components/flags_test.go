@@ -91,7 +91,7 @@ func TestFlagsThatAreWrongAreNamed(t *testing.T) {
 		{"kubelet --config=" + write("k1", kubelet+"maxPod: 3\n"), `unknown field "maxPod"`},
 		{"kubelet --config=" + write("k2", kubelet+"topologyManagerPolicy: restricted\n"), "topologyManagerPolicy is not supported"},
 		{"kubelet --container-runtime-endpoint=unix:///x --register-with-taints=a", "--register-with-taints=a"},
-		{"kube-proxy --proxy-mode=userspace", `--proxy-mode: "userspace" is no mode of a proxy; there are nftables, iptables, ipvs`},
+		{"kube-proxy --proxy-mode=userspace", `--proxy-mode: unknown proxy mode "userspace" (supported: nftables, iptables, ipvs)`},
 		{"kube-proxy --proxy-mode=iptables --iptables-min-sync-period=1m", "--iptables-min-sync-period=1m0s: must be between 0 and --iptables-sync-period (30s)"},
 		{"kube-proxy --config=" + write("p3", proxy+"mode: iptables\niptables: {syncPeriod: -1s}\n"), "--iptables-sync-period=-1s: must be more than 0"},
 		{"kube-proxy --proxy-mode=ipvs --ipvs-exclude-cidrs=10.0.0.1", "--ipvs-exclude-cidrs"},

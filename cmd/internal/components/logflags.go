@@ -24,7 +24,7 @@ type verbosity int
 func (v *verbosity) Set(s string) error {
 	n, err := strconv.Atoi(s)
 	if err != nil {
-		return fmt.Errorf("%q is no number", s)
+		return fmt.Errorf("%q is not a number", s)
 	}
 	*v = verbosity(n)
 	return nil
