@@ -60,7 +60,7 @@ func TestSnapshotRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	info, err := snapshot.Status(path)
-	if err != nil || info.Revision != at || !info.Checked || info.Keys < 20 {
+	if err != nil || info.Revision != at || !info.Checked || info.Keys != 20 {
 		t.Errorf("status is %+v (%v), want revision %d", info, err, at)
 	}
 

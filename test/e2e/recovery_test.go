@@ -58,6 +58,7 @@ func TestStoreRecovery(t *testing.T) {
 	if !found {
 		t.Fatalf("no recovery command in: %v", err)
 	}
+	command, _, _ = strings.Cut(command, " (logs:")
 	if out, err := exec.Command(c.skiff, strings.Fields(command)...).CombinedOutput(); err != nil {
 		t.Fatalf("skiff %s: %v\n%s", command, err, out)
 	}

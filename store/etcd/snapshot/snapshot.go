@@ -18,9 +18,11 @@ import (
 	"os"
 
 	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
@@ -86,7 +88,7 @@ type Info struct {
 	// Hash is CRC-32 (Castagnoli) of all buckets' names, keys and values, as etcdutl tells it.
 	Hash     uint32
 	Revision int64
-	// Keys are all in the database, those of history included.
+	// Keys is the number of keys that exist at Revision, as etcdutl reports it.
 	Keys int
 	Size int64
 	// Version of etcd that the database is for; empty before 3.6.
@@ -129,16 +131,26 @@ func Status(path string) (Info, error) {
 			}
 		}
 		h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+		live := map[string]bool{}
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 			h.Write(name)
 			keys := bytes.Equal(name, schema.Key.Name())
 			err := b.ForEach(func(k, v []byte) error {
 				h.Write(k)
 				h.Write(v)
-				if keys {
-					info.Revision = mvcc.BytesToBucketKey(k).Main
+				if !keys {
+					return nil
 				}
-				info.Keys++
+				var kv mvccpb.KeyValue
+				if err := proto.Unmarshal(v, &kv); err != nil {
+					return fmt.Errorf("the file is damaged: %w", err)
+				}
+				if mvcc.IsTombstone(k) {
+					delete(live, string(kv.Key))
+				} else {
+					live[string(kv.Key)] = true
+				}
+				info.Revision, info.Keys = mvcc.BytesToBucketKey(k).Main, len(live)
 				return nil
 			})
 			info.Hash = h.Sum32()
