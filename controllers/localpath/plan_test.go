@@ -80,7 +80,7 @@ func TestPlan(t *testing.T) {
 		{"a node that could not make it is not the last", view{node: node, reported: true, report: localpath.Report{Directory: "/d", Failed: map[string]string{"pvc-1": "disk full"}}, waiting: wait(claim("1", "n")), claimed: some},
 			want{reschedule: "c1", event: `ProvisioningFailed failed to provision volume with StorageClass "local-path": node n: disk full`}},
 		{"a node that has gone neither", view{waiting: wait(claim("1", "n")), claimed: some},
-			want{reschedule: "c1", event: `node n, chosen for it, is gone`}},
+			want{reschedule: "c1", event: `selected node n is gone`}},
 		{"a node of others", view{node: node, waiting: wait(claim("1", "n")), claimed: some},
 			want{event: "has not reported its local-path directory"}},
 		{"no node yet", view{waiting: wait(claim("1", "")), claimed: some}, want{}},
