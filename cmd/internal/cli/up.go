@@ -14,7 +14,7 @@ import (
 
 // componentArgs connects the standalone components' flags to the built-in components.
 var componentArgs = cluster.ComponentArgs{
-	APIServer: components.ExtraArgs, Scheduler: components.SchedulerArgs, Controllers: components.ControllerArgs,
+	APIServer: components.ExtraArgs, Scheduler: components.SchedulerArgs, Controllers: components.ControllerArgs, Kubelet: components.KubeletArgs,
 }
 
 // startFlags are the flags that up and server share.
