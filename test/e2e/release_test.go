@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,7 +21,14 @@ func TestUpgradeFromRelease(t *testing.T) {
 		t.Skip("SKIFF_RELEASE_BIN is not set; make e2e builds the last release from git history")
 	}
 	const file = "testdata/release/cluster.yaml"
-	t.Setenv("SKIFF_BIN", release)
+	installed := filepath.Join(t.TempDir(), "skiff")
+	install := func(binary string) {
+		if err := errors.Join(os.RemoveAll(installed), os.Symlink(binary, installed)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install(release)
+	t.Setenv("SKIFF_BIN", installed)
 	c := upFrom(t, "upgrade", func(string) {}, "-f", file)
 	skiff := func(args ...string) {
 		t.Helper()
@@ -28,7 +36,6 @@ func TestUpgradeFromRelease(t *testing.T) {
 			t.Fatalf("skiff %s: %v\n%s", strings.Join(args, " "), err, out)
 		}
 	}
-	t.Cleanup(func() { skiff("down") }) // the harness purges with the release, which does not know newer traces
 	c.loadShell(t)
 	c.k(t, "apply", "-f", "testdata/crd.yaml", "-f", "testdata/release/objects.yaml")
 	c.k(t, "wait", "--for=condition=Established", "-f", "testdata/crd.yaml")
@@ -75,7 +82,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.skiff = current
+	install(current)
 	c.up(t, "-f", file)
 	check("after the upgrade")
 	c.k(t, "run", "later", "--image=test.local/shell:v1", "--restart=Never", "--command", "--", "sh", "-c", "exit 0")
