@@ -1,20 +1,15 @@
 // Package profile tells what the CPU time of a Go process went into, from its pprof profile.
 //
-// Owns: reading the format (github.com/google/pprof/blob/main/proto/profile.proto), naming
-// costs. Must not: take profiles.
+// Owns: naming costs. Must not: take profiles.
 package profile
 
 import (
-	"bytes"
 	"cmp"
-	"compress/gzip"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	pprof "github.com/google/pprof/profile"
 
 	"github.com/skiff-k8s/skiff/test/bench/record"
 )
@@ -55,145 +50,20 @@ func largest(samples []sample, n int) []record.Cost {
 	return costs[:min(n, len(costs))]
 }
 
-// Field numbers of the format.
-const (
-	profileSample, profileLocation, profileFunction, profileString = 2, 4, 5, 6
-	sampleLocation, sampleValue                                    = 1, 2
-	locationID, locationLine                                       = 1, 4
-	lineFunction                                                   = 1
-	functionID, functionName                                       = 1, 2
-)
-
 func parse(raw []byte) ([]sample, error) {
-	if bytes.HasPrefix(raw, []byte{0x1f, 0x8b}) {
-		z, err := gzip.NewReader(bytes.NewReader(raw))
-		if err != nil {
-			return nil, err
-		}
-		if raw, err = io.ReadAll(z); err != nil {
-			return nil, err
-		}
-	}
-	type rawSample struct{ locations, values []uint64 }
-	var samples []rawSample
-	var text []string
-	locations, functions := map[uint64][]uint64{}, map[uint64]uint64{}
-	err := fields(raw, func(num protowire.Number, _ uint64, b []byte) error {
-		switch num {
-		case profileString:
-			text = append(text, string(b))
-		case profileSample:
-			var s rawSample
-			samples = append(samples, s)
-			last := &samples[len(samples)-1]
-			return fields(b, func(num protowire.Number, v uint64, b []byte) error {
-				var err error
-				switch num {
-				case sampleLocation:
-					last.locations, err = numbers(last.locations, v, b)
-				case sampleValue:
-					last.values, err = numbers(last.values, v, b)
-				}
-				return err
-			})
-		case profileLocation:
-			var id uint64
-			var funcs []uint64
-			err := fields(b, func(num protowire.Number, v uint64, b []byte) error {
-				switch num {
-				case locationID:
-					id = v
-				case locationLine:
-					return fields(b, func(num protowire.Number, v uint64, _ []byte) error {
-						if num == lineFunction {
-							funcs = append(funcs, v)
-						}
-						return nil
-					})
-				}
-				return nil
-			})
-			locations[id] = funcs
-			return err
-		case profileFunction:
-			var id, name uint64
-			err := fields(b, func(num protowire.Number, v uint64, _ []byte) error {
-				switch num {
-				case functionID:
-					id = v
-				case functionName:
-					name = v
-				}
-				return nil
-			})
-			functions[id] = name
-			return err
-		}
-		return nil
-	})
+	p, err := pprof.ParseData(raw)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]sample, 0, len(samples))
-	for _, s := range samples {
-		if len(s.values) == 0 {
-			return nil, errors.New("a sample has no value")
-		}
-		one := sample{value: int64(s.values[len(s.values)-1])} // CPU profiles: count, nanoseconds
-		for _, l := range s.locations {
-			for _, f := range locations[l] {
-				at := functions[f]
-				if at >= uint64(len(text)) {
-					return nil, fmt.Errorf("function %d has no name", f)
-				}
-				one.stack = append(one.stack, text[at])
+	var samples []sample
+	for _, s := range p.Sample {
+		one := sample{value: s.Value[len(s.Value)-1]} // CPU profiles: count, nanoseconds
+		for _, location := range s.Location {
+			for _, line := range location.Line {
+				one.stack = append(one.stack, line.Function.Name)
 			}
 		}
-		out = append(out, one)
+		samples = append(samples, one)
 	}
-	return out, nil
-}
-
-// fields calls f for each field of a message: v is its number, b its bytes.
-func fields(b []byte, f func(num protowire.Number, v uint64, b []byte) error) error {
-	for len(b) > 0 {
-		num, typ, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return protowire.ParseError(n)
-		}
-		b = b[n:]
-		var v uint64
-		var content []byte
-		switch typ {
-		case protowire.VarintType:
-			v, n = protowire.ConsumeVarint(b)
-		case protowire.BytesType:
-			content, n = protowire.ConsumeBytes(b)
-		default:
-			n = protowire.ConsumeFieldValue(num, typ, b)
-		}
-		if n < 0 {
-			return protowire.ParseError(n)
-		}
-		b = b[n:]
-		if err := f(num, v, content); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// numbers appends a repeated number, packed or not.
-func numbers(to []uint64, v uint64, packed []byte) ([]uint64, error) {
-	if packed == nil {
-		return append(to, v), nil
-	}
-	for len(packed) > 0 {
-		v, n := protowire.ConsumeVarint(packed)
-		if n < 0 {
-			return nil, protowire.ParseError(n)
-		}
-		to, packed = append(to, v), packed[n:]
-	}
-	return to, nil
+	return samples, nil
 }
