@@ -95,8 +95,9 @@ func TestReport(t *testing.T) {
 	)
 	page := report(lines)
 	for _, want := range []string{
-		"| … 16 at once | `get-16` | 2 ± 1 | 20 ± 10 | **10** | 500 | 500 | 1 | 1 | 2 | 2 |",
-		"| create and bind 5,000 pods, 1,000 nodes | `bind-1000` | 1000 | 250 | **4** |",
+		"| … 16 clients | `get-16` | 2 ± 1 | 20 ± 10 | **10** | 500 | 500 | 1 | 1 | 2 | 2 |",
+		"| create and bind 5,000 pods, 1,000 nodes | `bind-1000` | 1000 | 1 | 500 |\n",
+		"median of up to 3 rounds",
 		"| boot: exec to `/readyz` | `boot` | 2 | – | – | 0.5 | – | – |",
 		"| `pod-start` | upstream | containerd: no such file |",
 		"| `get-16` | TLS 25 %, JSON 10 % | – |",

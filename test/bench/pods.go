@@ -70,7 +70,7 @@ func (r *stageRun) upstreamPods() (err error) {
 	}
 	for _, name := range []string{"up", "first-pod"} {
 		if r.wanted[name] && r.round != 0 {
-			r.add(record.Line{NotRun: "nothing of upstream's starts all of a node at once; DNS is an addon", Result: record.Result{Case: name}})
+			r.add(record.Line{NotRun: "upstream has no single command that starts a node with DNS", Result: record.Result{Case: name}})
 		}
 	}
 	k, ok, err := r.controlPlane()

@@ -45,17 +45,21 @@ func report(lines []record.Line) string {
 
 const introduction = `# Benchmarks
 
-Computed by ` + "`go run ./test/bench report`" + ` from the JSON lines in test/bench/results; do not edit. ` + "`make bench`" + ` measures anew,
-` + "`make bench CASE=regex`" + ` only the cases that the expression names (names stand in the tables). It needs root and the binaries of
-` + "`make twins`" + `, and takes under 40 minutes (ROUNDS=n, 2 unless given; proxies have one round).
+This page compares skiff with upstream Kubernetes 1.37.2 on one machine. ` + "`go run ./test/bench report`" + ` generates it from
+test/bench/results; do not edit it. To measure again, run ` + "`make twins`" + ` once and then ` + "`make bench`" + ` as root (under 40 minutes).
+` + "`CASE=regex`" + ` selects cases and ` + "`ROUNDS=n`" + ` sets the number of rounds.
 
-What is compared is **CPU of the server's processes per operation**, from /proc: on a machine where load generator and servers
-share the cores, it holds where wall times do not. skiff is its control-plane process (etcd, API server, scheduler and controllers in
-one); upstream is etcd, kube-apiserver, kube-controller-manager and kube-scheduler of 1.37.2 together, on plain HTTP between API server and etcd. Both
-sides run by turns in one run, begin with an empty store, write an audit log at Metadata level, and serve the same load generator
-(test/bench/apibench), an ordinary user with an RBAC role. Sizes and order are fixed. Each figure is the median of the rounds; the
-spread behind ± is half of what lies between the lowest and the highest. The ratio is upstream's by skiff's: above 1, skiff needs less. Memory is PSS.
+## Method
 
+- The main measure is **server CPU time per operation**, read from /proc. It is more reliable than wall time, because the load
+  generator and the servers share the cores. Memory is proportional set size (PSS).
+- "skiff" is its control plane process. "upstream" is the sum of etcd, kube-apiserver, kube-controller-manager and kube-scheduler,
+  with plain HTTP between the API server and etcd.
+- The two sides take turns. Each starts with an empty store and serves the same requests from test/bench/apibench, an ordinary user
+  with an RBAC role. Both write an audit log at Metadata level, except where a section says otherwise.
+- Upstream's components keep their default rate limits, so scheduling and endpoint latency are not compared. The limits
+  may also affect the pod start figures.
+- A ratio is upstream's figure divided by skiff's: above 1, skiff uses less.
 `
 
 // reporter finds what the tables need.
@@ -91,7 +95,12 @@ func (r *reporter) runs() string {
 		errors int
 	}
 	var runs []*run
+	rounds := 0
 	for _, l := range r.lines {
+		if l.Round == 0 { // only a profile
+			continue
+		}
+		rounds = max(rounds, l.Round)
 		i := slices.IndexFunc(runs, func(have *run) bool { return have.Started.Equal(l.Run.Started) })
 		if i < 0 {
 			i = len(runs)
@@ -99,19 +108,23 @@ func (r *reporter) runs() string {
 		}
 		runs[i].cases[l.Case] = true
 		runs[i].errors += l.Errors
-		if l.Round > 0 && l.Wall > 0 && l.Load > 0 {
+		if l.Wall > 0 && l.Load > 0 {
 			runs[i].others = append(runs[i].others, 100*l.OthersCPU/l.Wall)
 		}
 	}
 	slices.SortFunc(runs, func(a, b *run) int { return a.Started.Compare(b.Started) })
 	var out strings.Builder
-	out.WriteString("| measured (UTC) | commit | machine | cases | load before | CPU of others meanwhile, % of a core | failed operations |\n|---|---|---|---|---|---|---|\n")
+	if rounds > 1 {
+		fmt.Fprintf(&out, "- A figure is the median of up to %d rounds, ± half of their range. The proxy cases run once.\n\n", rounds)
+	} else {
+		out.WriteString("- **Each figure comes from a single round**, so the variation between runs is not known.\n\n")
+	}
+	out.WriteString("| measured (UTC) | commit | machine | cases | load average at start | other processes, % of a core (median, maximum) | failed operations |\n|---|---|---|---|---|---|---|\n")
 	for _, x := range runs {
 		noise := record.Summarize(x.others)
 		fmt.Fprintf(&out, "| %s | %s | %s | %d | %.1f | %s | %d |\n", x.Started.Format("2006-01-02 15:04"), x.Commit, x.Machine, len(x.cases), x.Load,
 			noiseText(noise), x.errors)
 	}
-	out.WriteString("\nThe last column but one is median and highest over the cases: the closer to nothing, the quieter the machine was.\n")
 	return out.String()
 }
 
@@ -143,7 +156,7 @@ func (r *reporter) notRun() string {
 // costs are the largest parts of the profiles.
 func (r *reporter) costs() string {
 	var out strings.Builder
-	out.WriteString("\n## What it costs\n\nThe three largest parts of the CPU profile of each case: of skiff's control plane, and of kube-apiserver (etcd and the managers are not in it); of the proxies where it is about Services; of skiff's node process (kubelet and runtime) and of upstream's kubelet (containerd is not in it) where it is about pods. Memory that an encoder allocates counts as encoding; what the kernel does for a process counts as system calls.\n\n| case | skiff | upstream |\n|---|---|---|\n")
+	out.WriteString("\n## CPU profiles\n\nThe three largest costs in each case, from separate profiled runs. The API and scheduling cases profile skiff's control plane and kube-apiserver. The Service cases profile the proxies. The pod cases profile skiff's node process and upstream's kubelet, without containerd. An encoder's allocations count as encoding, and kernel time counts as system calls.\n\n| case | skiff | upstream |\n|---|---|---|\n")
 	for _, s := range stages() {
 		for _, c := range s.cases {
 			sides := map[string]string{}
@@ -176,10 +189,10 @@ func orDash(s string) string {
 }
 
 const microbenchmarks = `
-## Hot paths
+## Microbenchmarks
 
-` + "`make bench-micro`" + ` runs Go benchmarks of the hot paths (cacher, store, scheduler, API handlers, encoding, proxy, pod start) six times each and has
-benchstat compare them with test/bench/results/baseline.txt; ` + "`make bench-micro-baseline`" + ` makes the present figures the baseline, to be committed with the
-change that explains them. ` + "`MICRO=regex`" + ` chooses some. benchstat's last column is what counts: a delta with p below 0.05. Timings of the baseline
-hold on the machine that made it only; allocations hold everywhere.
+` + "`make bench-micro`" + ` runs the Go benchmarks of the watch cache, store, scheduler, API handlers, encoding, proxy and pod start six times
+each and compares them with test/bench/results/baseline.txt. ` + "`MICRO=regex`" + ` selects benchmarks. A difference is significant if
+benchstat reports p below 0.05. Timings are comparable only on the machine that recorded the baseline; allocation counts are
+comparable everywhere. ` + "`make bench-micro-baseline`" + ` records a new baseline: commit it with the change that explains it.
 `

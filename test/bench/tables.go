@@ -14,6 +14,8 @@ type table struct {
 	text    string
 	cases   []string
 	columns []column
+	// skiffOnly omits upstream's figures, which measure its rate limiters.
+	skiffOnly bool
 }
 
 // column is one figure of a case, shown for both sides and as ratio.
@@ -38,27 +40,27 @@ func tables() []table {
 	percent := column{title: "CPU, % of a core", value: func(l *record.Line) float64 { return 100 * l.CPU() / l.Wall }, format: "%.2g", ratio: true}
 	podsPerCPU := column{title: "pods per CPU second", value: func(l *record.Line) float64 { return orNaN(float64(l.Ops) / l.CPU()) }, format: "%.0f", ratio: true, more: true}
 	return []table{
-		{title: "Start", text: "From the first exec until /readyz says ok. skiff's process holds scheduler and controllers too; of upstream only etcd and kube-apiserver have started by then.",
+		{title: "Startup", text: "From process start until /readyz succeeds. skiff's figure includes the scheduler and controllers; upstream's covers only etcd and kube-apiserver.",
 			cases: []string{"boot"}, columns: []column{wall, cpu}},
-		{title: "At rest", text: "The control plane without nodes, 20 s after its start; then with 5,000 nodes and 10,000 pods that only exist as objects.",
+		{title: "Idle", text: "The control plane without nodes, 20 s after startup, and with 5,000 nodes and 10,000 pods that exist only as API objects. skiff returns free memory to the operating system before idle memory is read.",
 			cases: []string{"idle", "memory-5000"}, columns: []column{pss, percent}},
-		{title: "Requests", text: "Pods of 3 KB, 5,000 in the namespace; protobuf but where JSON is said. Operations of the watch cases are events delivered. The time of deletecollection is until the list is empty.",
+		{title: "Requests", text: "The namespace holds 5,000 pods of 3 KB. Requests use protobuf unless the case says JSON. In the watch cases an operation is one delivered event. deletecollection is timed until the list is empty.",
 			cases: names("api", "boot", "idle"), columns: []column{cpuOp, rate, p50, p99}},
-		{title: "Scheduling", text: "Pods are created by 16 clients at once while the scheduler binds; CPU is of all processes, creation included. Nodes are made before, and their Leases renewed.",
+		{title: "Scheduling", skiffOnly: true, text: "16 clients create pods while the scheduler binds them. CPU time includes pod creation and node Lease renewals. There is no comparison: upstream's scheduler ran at its default limit of 50 requests per second, while skiff's has no limit.",
 			cases: []string{"bind-1000", "bind-5000"}, columns: []column{podsPerCPU, cpuOp, rate}},
-		{title: "Deployment", text: "A Deployment of 3 replicas, created on a warm control plane with 1,000 nodes, until all three pods have a node.",
+		{title: "Deployment", skiffOnly: true, text: "From the creation of a Deployment with 3 replicas until all three pods are bound, on a running control plane with 1,000 nodes. There is no comparison, because upstream's scheduler and controllers were rate-limited.",
 			cases: []string{"deploy"}, columns: []column{{title: "ms", value: func(l *record.Line) float64 { return 1000 * l.Seconds }, format: "%.0f", ratio: true}}},
-		{title: "Services", text: "The proxy alone, against its own side's API server: upstream is kube-proxy in nftables mode with the nft that it runs. Wall time is from the proxy's exec until the first, a middle and the last Service connect, CPU until it rests.",
+		{title: "Services", text: "The standalone proxy against its own side's API server. Upstream is kube-proxy in nftables mode, including its nft processes. Wall time runs from the proxy's start until the first, a middle and the last Service accept connections; CPU time runs until the proxy is idle.",
 			cases: []string{"services-load"}, columns: []column{wall, cpu, {title: "peak PSS, MB", value: peak, format: "%.0f", ratio: true}, pss}},
-		{title: "Change of an endpoint", text: "One of 30,000 endpoints, its Service's only one, becomes not ready or ready again. The time is from the request to the API server until connections show it; CPU is of the proxy, without what it uses in the same time at rest.",
+		{title: "Endpoint change", skiffOnly: true, text: "One of 30,000 endpoints, the only one of its Service, changes readiness. Latency runs from the API request until connections reflect the change. CPU time is the proxy's, less its idle use. There is no comparison: kube-proxy ran with its default minSyncPeriod, which delays updates.",
 			cases: []string{"services-change"}, columns: []column{cpuOp, p50, {title: "longest, ms", value: func(l *record.Line) float64 { return orNaN(l.MaxMs) }, format: "%.3g", ratio: true}}},
-		{title: "One node", text: "`skiff up` as users run it, without an audit log: control plane and node process together.",
+		{title: "One node", text: "The control plane and node processes of a default `skiff up`. Only upstream writes an audit log here and in the two pod sections below, which favors skiff.",
 			cases: []string{"up", "first-pod"}, columns: []column{wall, cpu, pss}},
 		{title: "", cases: []string{"node-idle"}, columns: []column{pss, percent}},
-		{title: "Pod start", text: "From create through the API to Running, with the image at hand; CPU is of control plane and node process with the programs that they ran. To be compared with kubelet and containerd.",
+		{title: "Pod start", text: "From the create request until the pod is Running, with the image already present. CPU time covers the control plane, the node and their child processes. Upstream uses the kubelet and containerd.",
 			cases: []string{"pod-start", "pods-50"}, columns: []column{wall, cpuOp, p50, {title: "longest, ms", value: func(l *record.Line) float64 { return orNaN(l.MaxMs) }, format: "%.0f"}}},
-		{title: "Memory of pods", text: "A full node of 110 pods with a container each: the PSS of the processes that the runtime keeps for a container (skiff's monitor, containerd's shim), and what the processes that run pods (kubelet and runtime; skiff's proxy and DNS are in the same) have grown, both by pod. The containers' own memory, and upstream's pause, are not counted.",
-			cases: []string{"pods-110"}, columns: []column{extraKB("kept per pod, kB", "keepers_mb"), extraKB("growth per pod, kB", "growth_mb")}},
+		{title: "Memory per pod", text: "A node with 110 single-container pods. The supervisor is skiff's monitor or containerd's shim. Growth is that of the kubelet and runtime; skiff's figure includes its proxy and DNS server. The containers' own memory and upstream's pause containers are not counted.",
+			cases: []string{"pods-110"}, columns: []column{extraKB("supervisor per pod, kB", "keepers_mb"), extraKB("growth per pod, kB", "growth_mb")}},
 	}
 }
 
@@ -118,6 +120,10 @@ func (r *reporter) table(t table) string {
 		for _, c := range t.columns {
 			own, theirs := r.stats(name, record.Skiff, c.value), r.stats(name, record.Upstream, c.value)
 			any = any || own.N > 0 || theirs.N > 0
+			if t.skiffOnly {
+				fmt.Fprintf(&row, " %s |", c.text(own))
+				continue
+			}
 			fmt.Fprintf(&row, " %s | %s |", c.text(own), c.text(theirs))
 			if c.ratio {
 				fmt.Fprintf(&row, " %s |", c.times(own, theirs))
@@ -137,6 +143,11 @@ func (r *reporter) table(t table) string {
 	out.WriteString("\n| | case |")
 	rule := "|---|---|"
 	for _, c := range t.columns {
+		if t.skiffOnly {
+			fmt.Fprintf(&out, " %s |", c.title)
+			rule += "---|"
+			continue
+		}
 		fmt.Fprintf(&out, " %s: skiff | upstream |", c.title)
 		rule += "---|---|"
 		if c.ratio {

@@ -86,7 +86,7 @@ func TestPage(t *testing.T) {
 	for _, want := range []string{
 		"critest v1 ", "| total | 4 | 1 | 2 | 1 |\n", "| Security Context | 1 | 0 | 1 | 0 |\n", "| 4 | aaa | 1970-01-01 00:16 |\n",
 		"- \\[k8s.io\\] Security Context hangs\n  <br>The &lt;kernel> has no AppArmor.\n",
-		"- \\[k8s.io\\] Streaming breaks\n  <br>no cause known yet: Expected 0x…\n", "- 1 of NRI: NRI socket not configured\n",
+		"- \\[k8s.io\\] Streaming breaks\n  <br>no cause known yet: Expected 0x…\n", "- 1 in NRI: NRI socket not configured\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the page lacks %q:\n%s", want, got)

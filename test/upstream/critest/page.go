@@ -11,17 +11,20 @@ import (
 // page is docs/critest.md, all of it computed.
 func page(r outcome.Results, causes map[string]string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, `# The container runtime by critest
+	fmt.Fprintf(&b, `# CRI validation (critest)
 
-critest %s (sigs.k8s.io/cri-tools) against the built-in runtime alone (`+"`skiff containers`"+`), several tests at a time.
-This page is computed from [its results](../test/upstream/results/critest.xml) by `+"`make critest`"+`; `+"`make critest FOCUS=regex`"+`
-updates only what it ran. The suite is as it is but for one constant: of the image that a test pulls by its digest
-there is a stand-in, as of all others ([test/upstream/images](../test/upstream/images/critest.go)), and its digest stands in its place.
-Streams are tested twice, by SPDY and by WebSocket.
+These are the results of critest %s (sigs.k8s.io/cri-tools) on the standalone built-in runtime, `+"`skiff containers`"+`.
+Tests run in parallel. The streaming tests run twice, over SPDY and over WebSocket.
+
+The test images are [locally built stand-ins](../test/upstream/images/critest.go). The suite is unmodified except for one
+constant: the digest that a test pulls is replaced with the digest of the stand-in.
+
+`+"`make critest`"+` runs the tests and generates this page from the [stored results](../test/upstream/results/critest.xml).
+A partial run (`+"`FOCUS=regex`"+`) updates only the tests that it ran.
 
 `, r.Suite)
-	b.WriteString(r.Table("part") + r.Runs() + "\n## Failing\n\n" + r.Failing(causes))
-	b.WriteString("\n## Not run\n\nBenchmarks are left out. Tests that skipped themselves, by what they say:\n\n")
+	b.WriteString(r.Table("area") + r.Runs() + "\n## Failing\n\n" + r.Failing(causes))
+	b.WriteString("\n## Not run\n\nThe suite's benchmarks are excluded. Skipped tests, by reason:\n\n")
 	skipped := map[string]int{}
 	var why []string
 	for _, t := range r.Sorted() {
@@ -36,7 +39,7 @@ Streams are tested twice, by SPDY and by WebSocket.
 	}
 	slices.Sort(why)
 	for _, w := range why {
-		fmt.Fprintf(&b, "- %d of %s\n", skipped[w], outcome.Literal(w))
+		fmt.Fprintf(&b, "- %d in %s\n", skipped[w], outcome.Literal(w))
 	}
 	if len(why) == 0 {
 		b.WriteString("None.\n")

@@ -36,27 +36,32 @@ func writePage(results, out string) error {
 		}
 	}
 	if notes.Len() > 0 {
-		fmt.Fprintf(&b, "\n## What is not green, and why\n%s", notes.String())
+		fmt.Fprintf(&b, "\n## Failures\n%s", notes.String())
 	}
 	return os.WriteFile(out, b.Bytes(), 0o644)
 }
 
 const pageHead = `# Interoperability
 
-Each row is a cluster in which some components are upstream's (Kubernetes v1.37.2, etcd v3.7.3, unmodified) and the
-others skiff's. A row is green when the deployment flow (apply, rollout, the Service by cluster IP and name, scale, set
-image, undo, delete leaves nothing) and each Conformance test of its list passed; the lists are
-` + "`test/upstream/swap/rowN.txt`" + `. Which flags the components take is in [components.md](components.md). This page is computed by ` + "`make swap`" + ` from ` + "`test/upstream/results/swap-N.json`" + `.
+Each row is a cluster that mixes skiff's components with unmodified upstream ones (Kubernetes v1.37.2, etcd v3.7.3).
+A row passes if both of these succeed:
 
-| row | cluster | pods run on | | flow | Conformance | commit |
+- The deployment steps: apply, roll out, reach the Service by cluster IP and by name, scale, set the image, undo, and delete
+  without leftovers. Row 10 runs no pods and checks stored data instead.
+- The Conformance tests listed in ` + "`test/upstream/swap/rowN.txt`" + `, with the [stand-in images](conformance.md).
+
+` + "`make swap`" + ` runs the rows and generates this page from ` + "`test/upstream/results/swap-N.json`" + `.
+[components.md](components.md) lists the flags that each component accepts.
+
+| row | cluster | pods run on | result | steps | Conformance | commit |
 |---|---|---|---|---|---|---|
 `
 
 func verdict(r result) string {
 	if r.Green {
-		return "**green**"
+		return "passed"
 	}
-	return "red"
+	return "**failed**"
 }
 
 func steps(r result) string {

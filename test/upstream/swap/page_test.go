@@ -28,8 +28,8 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| 1 | first | skiff | **green** | 1 of 1 | 2 of 2 | abc |",
-		"| 2 | second |  | red | 1 of 2 | 1 of 2 |",
+		"| 1 | first | skiff | passed | 1 of 1 | 2 of 2 | abc |",
+		"| 2 | second |  | **failed** | 1 of 2 | 1 of 2 |",
 		"- flow, undo: timed out",
 		"- b: not run",
 		"| 6 | upstream's control plane with skiff's scheduler | skiff | not run |",
