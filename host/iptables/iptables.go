@@ -7,6 +7,7 @@ package iptables
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Variant is which of the kernel's two tables of rules the programs write: the kernel has both,
@@ -100,6 +102,21 @@ func (t *Tool) Has(table, chain string) (bool, error) {
 	return false, fmt.Errorf("look for chain %s of table %s: %w", chain, table, err)
 }
 
+// ErrIncompatible means that a table has nftables rules which iptables cannot represent.
+var ErrIncompatible = errors.New("the table was not written by iptables")
+
+// List returns a chain's policy and rules as iptables -S prints them.
+func (t *Tool) List(table, chain string) ([]string, error) {
+	out, err := t.run(nil, t.command, "-w", wait, "-t", table, "-S", chain)
+	if err != nil {
+		if strings.Contains(err.Error(), "incompatible") {
+			err = ErrIncompatible
+		}
+		return nil, fmt.Errorf("list chain %s of table %s: %w", chain, table, err)
+	}
+	return strings.Split(strings.TrimSpace(string(out)), "\n"), nil
+}
+
 var lineNumber = regexp.MustCompile(`line:? (\d+)`)
 
 // failed is the line of the input that an error names.
@@ -130,12 +147,17 @@ func find(name string) (string, error) {
 	return path, err
 }
 
+// runTimeout stops a program that hangs. Loading a very large ruleset takes minutes.
+const runTimeout = 10 * time.Minute
+
 func run(input []byte, argv ...string) ([]byte, error) {
 	path, err := find(argv[0])
 	if err != nil {
 		return nil, fmt.Errorf("%s is not installed: %w", argv[0], err)
 	}
-	cmd := exec.Command(path, argv[1:]...)
+	ctx, cancel := context.WithTimeout(context.Background(), runTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, path, argv[1:]...)
 	var out, said bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &out, &said
 	if err := cmd.Run(); err != nil {

@@ -37,7 +37,7 @@ func detect(run runner, have func(string) bool) (Variant, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return Plain, errors.New("no iptables-restore on this host; install the package iptables, or use the mode nftables, which needs none")
+		return Plain, errors.New("no iptables-restore on this host; install the iptables package or use the nftables proxy mode")
 	}
 	rules := map[Variant]int{}
 	for _, v := range found {
@@ -69,7 +69,7 @@ func missing(err error) bool { return errors.Is(err, exec.ErrNotFound) }
 // String is how logs have it.
 func (v Variant) String() string {
 	if v == Plain {
-		return "the only one"
+		return "default"
 	}
 	return string(v)
 }

@@ -58,7 +58,7 @@ func Open() (*Handle, error) {
 	}
 	if _, err := os.Stat("/proc/net/ip_vs"); err != nil {
 		h.Close()
-		return nil, errors.New("the kernel has no IPVS; load its module (modprobe ip_vs), or use another mode of the proxy")
+		return nil, errors.New("the kernel has no IPVS; load its module (modprobe ip_vs), or use another proxy mode")
 	}
 	return &Handle{h}, nil
 }
@@ -158,7 +158,7 @@ func (h *Handle) Lead(s Service, to netip.AddrPort, weight int) error {
 		err = h.h.UpdateDestination(s.kernel(Settings{}), destination(to, weight))
 	}
 	if err != nil {
-		return fmt.Errorf("lead %s to %s: %w", s, to, err)
+		return fmt.Errorf("forward %s to %s: %w", s, to, err)
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (h *Handle) Lead(s Service, to netip.AddrPort, weight int) error {
 func (h *Handle) Leave(s Service, to netip.AddrPort) error {
 	err := h.h.DelDestination(s.kernel(Settings{}), destination(to, 0))
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("no longer lead %s to %s: %w", s, to, err)
+		return fmt.Errorf("stop forwarding %s to %s: %w", s, to, err)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func Addresses(link string, others bool) (out []netip.Addr, err error) {
 func AddAddress(link string, a netip.Addr) error {
 	return changeAddress(link, a, func(l netlink.Link, addr *netlink.Addr) error {
 		if err := netlink.AddrAdd(l, addr); err != nil && !errors.Is(err, unix.EEXIST) {
-			return fmt.Errorf("give %s the address %s: %w", link, a, err)
+			return fmt.Errorf("link %s: add address %s: %w", link, a, err)
 		}
 		return nil
 	})
@@ -66,7 +66,7 @@ func AddAddress(link string, a netip.Addr) error {
 func DeleteAddress(link string, a netip.Addr) error {
 	return changeAddress(link, a, func(l netlink.Link, addr *netlink.Addr) error {
 		if err := netlink.AddrDel(l, addr); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
-			return fmt.Errorf("take the address %s from %s: %w", a, link, err)
+			return fmt.Errorf("remove address %s from %s: %w", a, link, err)
 		}
 		return nil
 	})

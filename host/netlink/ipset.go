@@ -58,7 +58,7 @@ func (s IPSet) Ensure() error {
 		o.MaxElements = maxElements
 	}
 	if err := netlink.IpsetCreate(s.Name, s.Type, o); err != nil {
-		return fmt.Errorf("make set %s of type %s: %w", s.Name, s.Type, err)
+		return fmt.Errorf("create ipset %s of type %s: %w", s.Name, s.Type, err)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (s IPSet) Entries() ([]IPSetEntry, error) {
 func (s IPSet) Destroy() error {
 	err := netlink.IpsetDestroy(s.Name)
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ESRCH) && !errors.Is(err, unix.EINVAL) {
-		return fmt.Errorf("take set %s away: %w", s.Name, err)
+		return fmt.Errorf("delete ipset %s: %w", s.Name, err)
 	}
 	return nil
 }

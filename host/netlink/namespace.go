@@ -20,18 +20,18 @@ func EnsureNamespace(path string) error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return fmt.Errorf("make network namespace: %w", err)
+		return fmt.Errorf("create network namespace: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o444)
 	if err != nil {
-		return fmt.Errorf("make network namespace: %w", err)
+		return fmt.Errorf("create network namespace: %w", err)
 	}
 	if err := f.Close(); err != nil {
-		return fmt.Errorf("make network namespace: %w", err)
+		return fmt.Errorf("create network namespace: %w", err)
 	}
 	return OnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("make network namespace: %w", err)
+			return fmt.Errorf("create network namespace: %w", err)
 		}
 		lo, err := netlink.LinkByName("lo")
 		if err == nil {
@@ -41,7 +41,7 @@ func EnsureNamespace(path string) error {
 			return fmt.Errorf("bring up loopback: %w", err)
 		}
 		if err := unix.Mount(fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid()), path, "", unix.MS_BIND, ""); err != nil {
-			return fmt.Errorf("keep network namespace at %s: %w", path, err)
+			return fmt.Errorf("mount network namespace at %s: %w", path, err)
 		}
 		return nil
 	})
@@ -55,7 +55,7 @@ func IsNamespace(path string) (bool, error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look at network namespace %s: %w", path, err)
+		return false, fmt.Errorf("inspect network namespace %s: %w", path, err)
 	}
 	return fs.Type == unix.NSFS_MAGIC, nil
 }

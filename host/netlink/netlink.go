@@ -44,7 +44,11 @@ func EnsureBridge(b Bridge) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = b.Name
 	attrs.MTU = b.MTU
+	attrs.HardwareAddr = stableMAC(b.Name, b.Addresses)
 	err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: attrs})
+	if err == nil {
+		err = netlink.LinkSetAlias(&netlink.Bridge{LinkAttrs: attrs}, bridgeAlias)
+	}
 	if err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("add bridge %s: %w", b.Name, err)
 	}
@@ -58,7 +62,7 @@ func EnsureBridge(b Bridge) error {
 	// An address that is set stays; by itself a bridge has the lowest of its ports', and neighbors that
 	// know the former one do not reach it until they ask again.
 	if err := netlink.LinkSetHardwareAddr(link, link.Attrs().HardwareAddr); err != nil {
-		return fmt.Errorf("keep the address of %s: %w", b.Name, err)
+		return fmt.Errorf("pin the MAC address of %s: %w", b.Name, err)
 	}
 	if b.Prepare != nil {
 		if err := b.Prepare(); err != nil {
@@ -94,7 +98,7 @@ func EnsureBridge(b Bridge) error {
 	if err := netlink.LinkSetUp(link); err != nil {
 		return fmt.Errorf("bring up %s: %w", b.Name, err)
 	}
-	return nil
+	return ensureSubnetRoutes(&netlink.Handle{}, link, b.Addresses)
 }
 
 // AddPort connects a namespace to a bridge. A left-over host side of the same name is
@@ -200,6 +204,37 @@ func RemoveLink(name string) error {
 	return nil
 }
 
+// bridgeAlias labels the bridges that EnsureBridge creates.
+const bridgeAlias = "skiff"
+
+// ForeignLink reports whether a link exists without the label that EnsureBridge gives a new bridge.
+func ForeignLink(name string) (bool, error) {
+	link, err := netlink.LinkByName(name)
+	if isNotFound(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("find link %s: %w", name, err)
+	}
+	return link.Attrs().Alias != bridgeAlias, nil
+}
+
+// RemoveBridge deletes a bridge and the veths that isPort accepts, attached or not. Other ports
+// stay, and so does a link of that name that is not a bridge.
+func RemoveBridge(name string, isPort func(name string) bool) error {
+	links, err := dump(netlink.LinkList)
+	if err != nil {
+		return fmt.Errorf("list links: %w", err)
+	}
+	var errs []error
+	for _, l := range links {
+		if n := l.Attrs().Name; l.Type() == "bridge" && n == name || l.Type() == "veth" && isPort(n) {
+			errs = append(errs, RemoveLink(n))
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // PortsOf names the links that are ports of a bridge; none if there is no such bridge.
 func PortsOf(bridge string) ([]string, error) {
 	b, err := netlink.LinkByName(bridge)
@@ -270,7 +305,7 @@ func DefaultAddressOf(v6 bool) (netip.Addr, error) {
 			return a, nil
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("no link that is up has a global %s address; give one with --node-ip", name)
+	return netip.Addr{}, fmt.Errorf("no link that is up has a global %s address; specify one with --node-ip", name)
 }
 
 // HasAddress tells whether some link of this host has the address.

@@ -19,7 +19,7 @@ func EnsureNeighborProxy(link string, addr netip.Addr) error {
 	}
 	err = netlink.NeighAdd(&netlink.Neigh{LinkIndex: l.Attrs().Index, Family: unix.AF_INET6, Flags: netlink.NTF_PROXY, State: netlink.NUD_PERMANENT, IP: addr.AsSlice()})
 	if err != nil && !errors.Is(err, unix.EEXIST) {
-		return fmt.Errorf("answer for %s on link %s: %w", addr, link, err)
+		return fmt.Errorf("add neighbour proxy for %s on link %s: %w", addr, link, err)
 	}
 	return nil
 }

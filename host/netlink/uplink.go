@@ -49,14 +49,14 @@ func EnsureUplink(u Uplink) error {
 		return fmt.Errorf("find %s in %s: %w", u.Link, u.NetNS, err)
 	}
 	have := err == nil
-	if host, err := netlink.LinkByName(u.HostLink); err != nil && !isNotFound(err) {
+	if _, err := netlink.LinkByName(u.HostLink); err != nil && !isNotFound(err) {
 		return fmt.Errorf("find link %s: %w", u.HostLink, err)
-	} else if err != nil || !have || host.Attrs().MasterIndex != bridge.Attrs().Index {
+	} else if err != nil || !have {
 		if inside, err = addUplink(u, bridge, h, ns); err != nil {
 			return err
 		}
-	} else if err := netlink.LinkSetUp(host); err != nil {
-		return fmt.Errorf("bring up %s: %w", u.HostLink, err)
+	} else if err := ReattachPort(u.Bridge, u.HostLink); err != nil {
+		return err
 	}
 	// A node that reaches its own pods by a Service at the host comes back by its port.
 	if err := setHairpin(u.HostLink); err != nil {
@@ -69,6 +69,9 @@ func EnsureUplink(u Uplink) error {
 		if err := addAddr(h, inside, p); err != nil {
 			return fmt.Errorf("add address %s to %s: %w", p, u.Link, err)
 		}
+	}
+	if err := ensureSubnetRoutes(h, inside, u.Addresses); err != nil {
+		return err
 	}
 	for _, a := range u.OnLink {
 		r := &netlink.Route{LinkIndex: inside.Attrs().Index, Scope: netlink.SCOPE_LINK, Dst: ipNet(netip.PrefixFrom(a, a.BitLen()))}
@@ -95,6 +98,7 @@ func addUplink(u Uplink, bridge netlink.Link, h *netlink.Handle, ns *os.File) (n
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.MasterIndex, attrs.Flags = u.HostLink, u.MTU, bridge.Attrs().Index, net.FlagUp
 	veth := &netlink.Veth{LinkAttrs: attrs, PeerName: u.Link, PeerNamespace: netlink.NsFd(ns.Fd()), PeerMTU: uint32(u.MTU)}
+	veth.PeerHardwareAddr = stableMAC(u.HostLink, u.Addresses)
 	if err := netlink.LinkAdd(veth); err != nil {
 		return nil, fmt.Errorf("add veth %s: %w", u.HostLink, err)
 	}

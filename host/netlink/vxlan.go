@@ -122,7 +122,7 @@ func (f Forwarding) kernel() *netlink.Neigh {
 // SetForwarding makes or replaces the entry of a MAC address.
 func (h *Handle) SetForwarding(f Forwarding) error {
 	if err := h.h.NeighSet(f.kernel()); err != nil {
-		return fmt.Errorf("lead %s to %s: %w", net.HardwareAddr(f.MAC[:]), f.Remote, err)
+		return fmt.Errorf("forward %s to %s: %w", net.HardwareAddr(f.MAC[:]), f.Remote, err)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (h *Handle) SetForwarding(f Forwarding) error {
 // DeleteForwarding removes an entry. One that has gone is no error.
 func (h *Handle) DeleteForwarding(f Forwarding) error {
 	if err := h.h.NeighDel(f.kernel()); err != nil && !gone(err) {
-		return fmt.Errorf("stop leading %s to %s: %w", net.HardwareAddr(f.MAC[:]), f.Remote, err)
+		return fmt.Errorf("stop forwarding %s to %s: %w", net.HardwareAddr(f.MAC[:]), f.Remote, err)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/google/nftables"
@@ -90,6 +91,10 @@ type Table struct {
 	// socket stays open between batches: when one is closed, the kernel first frees all that
 	// the last batch removed, which takes it some 10 ms. Closed when the Table is garbage.
 	socket *os.File
+	// expected is what the kernel should have; nil before the first Reset. It was last known to
+	// have it at the generation verified.
+	expected *summary
+	verified uint32
 }
 
 // NewTable names a table; nothing is touched until a Batch is committed.
@@ -114,13 +119,16 @@ type Batch struct {
 	newSets map[string]Set
 	oldSets []string
 	reset   bool
+	// newRules counts the rules of each new chain.
+	newRules  map[string]int
+	oldChains []string
 }
 
 // Begin starts a batch on the table as it is.
 func (t *Table) Begin() *Batch {
 	b := &Batch{
 		t: t, newSets: map[string]Set{}, sets: newWire(), chains: newWire(), rules: newWire(), gone: newWire(),
-		less: map[string]*elements{}, more: map[string]*elements{},
+		less: map[string]*elements{}, more: map[string]*elements{}, newRules: map[string]int{},
 	}
 	b.table(unix.NFT_MSG_NEWTABLE, unix.NLM_F_CREATE)
 	return b
@@ -264,6 +272,7 @@ func (b *Batch) AddChains(chains ...Chain) {
 			b.chains.text(unix.NFTA_CHAIN_TYPE, c.Hook.Type)
 		}
 		b.chains.end()
+		b.newRules[c.Name] += len(c.Rules)
 		for _, r := range c.Rules {
 			exprs, err := b.compile(r)
 			if err != nil {
@@ -291,6 +300,7 @@ func (b *Batch) rule(chain string, exprs []expr.Any) error {
 		w.bytes(unix.NFTA_LIST_ELEM|unix.NLA_F_NESTED, data)
 	}
 	w.close(list)
+	w.bytes(unix.NFTA_RULE_USERDATA, ruleTag)
 	w.end()
 	return nil
 }
@@ -301,6 +311,7 @@ func (b *Batch) DeleteChain(name string) {
 	b.gone.text(unix.NFTA_CHAIN_TABLE, b.t.name)
 	b.gone.text(unix.NFTA_CHAIN_NAME, name)
 	b.gone.end()
+	b.oldChains = append(b.oldChains, name)
 }
 
 var hooks = map[string]uint32{
@@ -329,6 +340,36 @@ func (b *Batch) Commit() error {
 	if b.err != nil {
 		return b.err
 	}
+	parts := b.parts()
+	before, _ := b.t.Generation() // without it, Drifted reads the table back
+	if err := b.t.transact(parts, true); err != nil {
+		return fmt.Errorf("commit nftables table %s: %w", b.t.name, err)
+	}
+	if b.reset {
+		clear(b.t.sets)
+	}
+	maps.Copy(b.t.sets, b.newSets)
+	for _, n := range b.oldSets {
+		delete(b.t.sets, n)
+	}
+	b.record()
+	// A batch that changes nothing leaves the generation as it is.
+	changes := slices.ContainsFunc(parts[1:], func(w *wire) bool { return w.last >= 0 })
+	if after, _ := b.t.Generation(); after == before+1 && (b.reset || changes && before == b.t.verified) {
+		b.t.verified = after
+	}
+	return nil
+}
+
+// Check has the kernel validate the batch without applying it. The batch cannot be used again.
+func (b *Batch) Check() error {
+	if b.err != nil {
+		return b.err
+	}
+	return b.t.transact(b.parts(), false)
+}
+
+func (b *Batch) parts() []*wire {
 	parts := []*wire{b.sets, b.chains, b.rules}
 	for _, in := range []map[string]*elements{b.less, b.more} {
 		done := map[string]bool{}
@@ -340,17 +381,7 @@ func (b *Batch) Commit() error {
 			}
 		}
 	}
-	if err := b.t.transact(append(parts, b.gone)); err != nil {
-		return fmt.Errorf("commit nftables table %s: %w", b.t.name, err)
-	}
-	if b.reset {
-		clear(b.t.sets)
-	}
-	maps.Copy(b.t.sets, b.newSets)
-	for _, n := range b.oldSets {
-		delete(b.t.sets, n)
-	}
-	return nil
+	return append(parts, b.gone)
 }
 
 // Remove deletes a table; one that does not exist is no error.

@@ -74,7 +74,7 @@ func value(b []byte, to *[]byte) error {
 	})
 }
 
-var errCut = errors.New("the kernel's answer is cut short")
+var errCut = errors.New("truncated netlink response")
 
 // attributes calls f with each attribute.
 func attributes(b []byte, f func(kind uint16, data []byte) error) error {
@@ -98,10 +98,14 @@ func dump(request []byte, f func([]byte) error) error {
 		return err
 	}
 	defer unix.Close(fd) // nothing was written
+	return exchange(fd, request, make([]byte, 64<<10), f)
+}
+
+// exchange is dump on an open socket; buf must hold one answer.
+func exchange(fd int, request, buf []byte, f func([]byte) error) error {
 	if err := unix.Sendto(fd, request, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return os.NewSyscallError("sendto", err)
 	}
-	buf := make([]byte, 64<<10)
 	for {
 		n, _, err := unix.Recvfrom(fd, buf, 0)
 		if errors.Is(err, unix.EINTR) {

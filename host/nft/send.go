@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,7 +19,8 @@ const netlinkBuffer = 64 << 20
 const answerWithin = 30 * time.Second
 
 // transact sends messages as one batch and waits for the kernel's answer.
-func (t *Table) transact(parts []*wire) error {
+// Without commit the batch has no end marker, and the kernel rolls it back.
+func (t *Table) transact(parts []*wire, commit bool) error {
 	var last *wire
 	begin, end := newWire(), newWire()
 	begin.start(unix.NFNL_MSG_BATCH_BEGIN, 0, seqBegin, unix.AF_UNSPEC, unix.NFNL_SUBSYS_NFTABLES)
@@ -36,27 +38,43 @@ func (t *Table) transact(parts []*wire) error {
 		return nil
 	}
 	last.ackLast()
-	bufs = append(bufs, end.buf)
-
-	if t.socket == nil {
-		fd, err := open()
-		if err != nil {
-			return err
-		}
-		t.socket = os.NewFile(uintptr(fd), "nftables")
+	if commit {
+		bufs = append(bufs, end.buf)
+	}
+	if len(bufs) > maxBuffers {
+		bufs = [][]byte{slices.Concat(bufs...)}
+	}
+	fd, err := t.connect()
+	if err != nil {
+		return err
 	}
 	defer runtime.KeepAlive(t.socket)
-	fd := int(t.socket.Fd())
 	if _, err := unix.SendmsgBuffers(fd, bufs, nil, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}, 0); err != nil {
 		return os.NewSyscallError("sendmsg", err)
 	}
-	err := answer(fd)
-	if err != nil {
-		// Answers that are still under way must not be taken for the next batch's.
-		t.socket.Close()
-		t.socket = nil
+	if err = answer(fd); err != nil {
+		t.disconnect()
 	}
 	return err
+}
+
+// maxBuffers is UIO_MAXIOV, the most that one sendmsg takes.
+const maxBuffers = 1024
+
+func (t *Table) connect() (fd int, err error) {
+	if t.socket == nil {
+		if fd, err = open(); err != nil {
+			return 0, err
+		}
+		t.socket = os.NewFile(uintptr(fd), "nftables")
+	}
+	return int(t.socket.Fd()), nil
+}
+
+// disconnect discards unread answers, which must not be taken for those of the next request.
+func (t *Table) disconnect() {
+	t.socket.Close()
+	t.socket = nil
 }
 
 func open() (fd int, err error) {

@@ -99,7 +99,8 @@ type elements struct {
 	kind, flags uint16
 	family      byte
 	table, set  string
-	list        int // where the open list starts; 0: no message is open
+	list        int    // where the open list starts; 0: no message is open
+	sum         uint64 // of the keys' hashes
 }
 
 // listLimit keeps the list, whose length field has 16 bits, from growing over.
@@ -115,6 +116,7 @@ func (e *elements) put(el *Element) {
 		e.text(unix.NFTA_SET_ELEM_LIST_SET, e.set)
 		e.list = e.open(unix.NFTA_SET_ELEM_LIST_ELEMENTS)
 	}
+	e.sum += hashKey(el.Key)
 	item := e.open(unix.NFTA_LIST_ELEM)
 	e.data(unix.NFTA_SET_ELEM_KEY, el.Key)
 	if len(el.KeyEnd) > 0 {
