@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"math"
 	"net/netip"
 	"slices"
 
@@ -19,7 +20,7 @@ func (p *Port) assign(all []*discoveryv1.EndpointSlice, sp *corev1.ServicePort, 
 	var ready, leaving, readyHere, leavingHere []netip.AddrPort
 	near := newNearest(here)
 	for _, s := range all {
-		if (s.AddressType == discoveryv1.AddressTypeIPv6) != p.V6 {
+		if (s.AddressType == discoveryv1.AddressTypeIPv6) != p.V6 || s.AddressType == discoveryv1.AddressTypeFQDN {
 			continue
 		}
 		port, ok := slicePort(s, sp)
@@ -36,8 +37,8 @@ func (p *Port) assign(all []*discoveryv1.EndpointSlice, sp *corev1.ServicePort, 
 				continue
 			}
 			a, err := netip.ParseAddr(e.Addresses[0])
-			if err != nil || a.Unmap().Is6() != p.V6 {
-				continue // an FQDN slice
+			if err != nil || a.Unmap().Is6() != p.V6 || a.Zone() != "" {
+				continue
 			}
 			ap := netip.AddrPortFrom(a.Unmap(), port)
 			local := e.NodeName != nil && *e.NodeName == here.node
@@ -61,11 +62,12 @@ func (p *Port) assign(all []*discoveryv1.EndpointSlice, sp *corev1.ServicePort, 
 			default:
 				continue
 			}
-			if local && !slices.Contains(p.Here, ap.Addr()) {
+			if local {
 				p.Here = append(p.Here, ap.Addr())
 			}
 		}
 	}
+	p.Here = distinct(p.Here)
 	p.Endpoints = len(ready)+len(leaving) > 0
 	if useCluster {
 		if p.Cluster = ready; len(ready) == 0 {
@@ -139,7 +141,7 @@ func slicePort(s *discoveryv1.EndpointSlice, sp *corev1.ServicePort) (uint16, bo
 			proto = *p.Protocol
 		}
 		if name == sp.Name && protocolOf(proto) == protocolOf(sp.Protocol) && p.Port != nil {
-			return uint16(*p.Port), true
+			return uint16(*p.Port), *p.Port > 0 && *p.Port <= math.MaxUint16 // the API accepts any number
 		}
 	}
 	return 0, false

@@ -69,6 +69,8 @@ type healthPorts struct {
 	wanted  map[string][]healthPort // by Service
 	servers map[healthKey]*healthServer
 	running sync.WaitGroup
+	// failed are the ports that the last call of open could not open. Only its caller reads it.
+	failed map[healthKey]bool
 }
 
 type healthKey struct {
@@ -99,7 +101,7 @@ func (h *healthPorts) set(service string, ports []healthPort) {
 }
 
 // open opens and closes ports until they are as they should. One that can't be opened is
-// tried again when something changes, as upstream: Services work without.
+// tried again later: Services work without.
 func (h *healthPorts) open() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -115,13 +117,18 @@ func (h *healthPorts) open() {
 			delete(h.servers, k)
 		}
 	}
+	reported := h.failed
+	h.failed = map[healthKey]bool{}
 	for k := range wanted {
 		if h.servers[k] != nil {
 			continue
 		}
 		s, err := h.listen(k)
 		if err != nil {
-			h.log.Error("open the health port of a Service", "service", k.service, "port", k.port, "err", err)
+			if !reported[k] {
+				h.log.Error("cannot open the health check node port of a Service; retrying", "service", k.service, "port", k.port, "err", err)
+			}
+			h.failed[k] = true
 			continue
 		}
 		h.servers[k] = s
@@ -150,7 +157,8 @@ func (h *healthPorts) listen(k healthKey) (*healthServer, error) {
 		s.listening = append(s.listening, l)
 	}
 	for _, l := range s.listening {
-		srv := &http.Server{Handler: h.handler(k), ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(h.log.Handler(), slog.LevelDebug)}
+		srv := &http.Server{Handler: h.handler(k), ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: 90 * time.Second,
+			MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(h.log.Handler(), slog.LevelDebug)}
 		s.http = append(s.http, srv)
 		h.running.Go(func() { _ = srv.Serve(l) }) // ends when it is closed
 	}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	netutils "k8s.io/utils/net"
 )
 
 // Port is one port of a Service in one family, as traffic sees it. Immutable.
@@ -99,6 +101,7 @@ func ports(svc *corev1.Service, slices []*discoveryv1.EndpointSlice, here where)
 	if len(clusterIPs) == 0 {
 		clusterIPs = []string{svc.Spec.ClusterIP}
 	}
+	slicesOf := slicesByPort(svc, slices)
 	out := make([]Port, 0, len(svc.Spec.Ports)*len(clusterIPs))
 	for _, ip := range clusterIPs {
 		clusterIP, err := netip.ParseAddr(ip)
@@ -111,9 +114,9 @@ func ports(svc *corev1.Service, slices []*discoveryv1.EndpointSlice, here where)
 			InternalLocal: svc.Spec.InternalTrafficPolicy != nil && *svc.Spec.InternalTrafficPolicy == corev1.ServiceInternalTrafficPolicyLocal,
 			ExternalLocal: svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		}
-		base.ExternalIPs = addrs(svc.Spec.ExternalIPs, base.V6)
+		base.ExternalIPs = distinct(addrs(svc.Spec.ExternalIPs, base.V6))
 		base.HealthPort = healthPortOf(svc)
-		base.LoadBalancerIPs = vips(svc, base.V6)
+		base.LoadBalancerIPs = distinct(vips(svc, base.V6))
 		if len(base.LoadBalancerIPs) > 0 {
 			base.Sources = sources(svc.Spec.LoadBalancerSourceRanges, base.V6)
 		}
@@ -122,7 +125,7 @@ func ports(svc *corev1.Service, slices []*discoveryv1.EndpointSlice, here where)
 			p := base
 			p.Name = svc.Namespace + "/" + svc.Name + ":" + sp.Name
 			p.Protocol, p.Port, p.NodePort = protocolOf(sp.Protocol), uint16(sp.Port), uint16(sp.NodePort)
-			p.assign(slices, sp, here)
+			p.assign(slicesOf(sp), sp, here)
 			out = append(out, p)
 		}
 	}
@@ -158,7 +161,12 @@ func vips(svc *corev1.Service, v6 bool) (out []netip.Addr) {
 func sources(ranges []string, v6 bool) []netip.Prefix {
 	var out []netip.Prefix
 	for _, r := range ranges {
-		p, err := netip.ParsePrefix(strings.TrimSpace(r))
+		// Stored objects may spell a range in a legacy way, and skipping it could admit everyone.
+		_, n, err := netutils.ParseCIDRSloppy(strings.TrimSpace(r))
+		if err != nil {
+			continue
+		}
+		p, err := netip.ParsePrefix(n.String())
 		if err != nil || p.Addr().Is6() != v6 {
 			continue
 		}
@@ -167,22 +175,27 @@ func sources(ranges []string, v6 bool) []netip.Prefix {
 		}
 		out = append(out, p.Masked())
 	}
-	slices.SortFunc(out, func(a, b netip.Prefix) int { return a.Bits() - b.Bits() })
+	slices.SortFunc(out, func(a, b netip.Prefix) int { return cmp.Or(a.Addr().Compare(b.Addr()), a.Bits()-b.Bits()) })
 	var kept []netip.Prefix
 	for _, p := range out {
-		if !slices.ContainsFunc(kept, func(k netip.Prefix) bool { return k.Contains(p.Addr()) }) {
+		if len(kept) == 0 || !kept[len(kept)-1].Contains(p.Addr()) {
 			kept = append(kept, p)
 		}
 	}
-	slices.SortFunc(kept, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 	return kept
 }
 
 func addrs(ss []string, v6 bool) (out []netip.Addr) {
 	for _, s := range ss {
-		if a, err := netip.ParseAddr(s); err == nil && a.Unmap().Is6() == v6 {
+		if a, err := netip.ParseAddr(s); err == nil && a.Unmap().Is6() == v6 && a.Zone() == "" && !a.Unmap().IsUnspecified() {
 			out = append(out, a.Unmap())
 		}
 	}
 	return out
+}
+
+// distinct sorts addresses and removes duplicates, in place.
+func distinct(all []netip.Addr) []netip.Addr {
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
 }

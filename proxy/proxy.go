@@ -8,6 +8,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -19,15 +20,18 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
 
 	"github.com/skiff-k8s/skiff/host/netlink"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Backend programs ports into the kernel. Apply is called by one goroutine at a time.
 type Backend interface {
 	// Apply makes the ports of the given Services (namespace/name) be exactly these; none
-	// removes them. All or nothing: after an error the next Apply must repair.
+	// removes them. All or nothing: after an error the next Apply must repair. The exception
+	// is a RejectedError.
 	Apply(changed map[string][]Port) error
 	// NodePortAddresses are the host's addresses of a family at which node ports are open; none
 	// and no error: all.
@@ -49,6 +53,10 @@ type Config struct {
 	// Clock; nil: the real one.
 	Clock  clock.Clock
 	Logger *slog.Logger
+	// Recorder, if set, gets a warning for each Service that cannot be programmed.
+	Recorder record.EventRecorder
+	// MaxEndpoints limits the sum of the endpoints of one Service's ports; 0: only the general limit.
+	MaxEndpoints int
 }
 
 // Proxy keeps the kernel's rules equal to the API's Services.
@@ -69,13 +77,17 @@ type Proxy struct {
 	metrics *metrics
 	health  *healthPorts
 
-	current map[string]service // as programmed; the loop's own
+	current  map[string]service // as programmed; the loop's own
+	rejected map[string]rejection
+	// failed is set after an error: the backend may hold versions of Services other than current.
+	failed bool
 }
 
 // service is what a Service means here.
 type service struct {
 	ports  []Port
 	health []healthPort
+	err    error // why it has no ports
 }
 
 // dirt is what is known of a Service's change.
@@ -103,7 +115,7 @@ func New(cfg Config) (*Proxy, error) {
 	p := &Proxy{
 		cfg: cfg, svcs: svcs.GetIndexer(), slices: eps.GetIndexer(), started: cfg.Clock.Now(),
 		kick: make(chan struct{}, 1), applied: make(chan struct{}),
-		dirty: map[string]*dirt{}, current: map[string]service{},
+		dirty: map[string]*dirt{}, current: map[string]service{}, rejected: map[string]rejection{},
 		status: newStatus(cfg.Families, cfg.Clock), metrics: newMetrics(cfg.Families, cfg.Clock),
 	}
 	p.health = newHealthPorts(cfg.Backend.NodePortAddresses, p.status.healthy, cfg.Logger)
@@ -248,9 +260,9 @@ func (p *Proxy) Run(ctx context.Context) error {
 			pause = p.cfg.Clock.After(p.cfg.MinSyncPeriod)
 		}
 		if err := p.sync(first); err != nil {
-			p.cfg.Logger.Error("program services", "err", err)
+			p.cfg.Logger.Error("cannot program Services; retrying", "err", err)
 			retry = p.cfg.Clock.After(retryAfter)
-		} else if retry = nil; first {
+		} else if retry = p.nextRetry(); first {
 			first = false
 			close(p.applied)
 		}
@@ -272,35 +284,59 @@ func (p *Proxy) Run(ctx context.Context) error {
 }
 
 func (p *Proxy) sync(first bool) error {
-	start := p.cfg.Clock.Now()
 	p.mu.Lock()
 	dirty := p.dirty
 	p.dirty = map[string]*dirt{}
 	here := where{p.cfg.NodeName, p.zone}
 	p.mu.Unlock()
+	p.addRetries(dirty)
+	var flows *stale
+	err := panics.Call(p.cfg.Logger, "proxy", func() (err error) {
+		flows, err = p.program(dirty, here, first)
+		return err
+	})
+	if p.failed = err != nil; !p.failed {
+		return panics.Call(p.cfg.Logger, "proxy", func() error { return p.forget(flows) })
+	}
+	p.metrics.failed()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for key, d := range dirty {
+		if again := p.dirty[key]; again != nil {
+			d.triggers = append(d.triggers, again.triggers...)
+		}
+		p.dirty[key] = d
+	}
+	return err
+}
+
+// program applies the dirty Services and returns the flows that this makes stale.
+func (p *Proxy) program(dirty map[string]*dirt, here where, first bool) (*stale, error) {
+	start := p.cfg.Clock.Now()
 	changed, next := make(map[string][]Port, len(dirty)), make(map[string]service, len(dirty))
 	for key := range dirty {
 		s := p.service(key, here)
 		next[key] = s
-		if !slices.EqualFunc(s.ports, p.current[key].ports, equal) {
+		if p.failed || !p.rejected[key].retryAt.IsZero() || !slices.EqualFunc(s.ports, p.current[key].ports, equal) {
 			changed[key] = s.ports
 		}
 	}
+	delete(changed, "")
 	_, refresh := dirty[""]
+	var rejected RejectedError
 	if len(changed) > 0 || first || refresh {
-		if err := p.cfg.Backend.Apply(changed); err != nil {
-			p.metrics.failed()
-			p.mu.Lock()
-			for key, d := range dirty {
-				if again := p.dirty[key]; again != nil {
-					d.triggers = append(d.triggers, again.triggers...)
-				}
-				p.dirty[key] = d
-			}
-			p.mu.Unlock()
-			return err
+		if err := p.cfg.Backend.Apply(changed); err != nil && !errors.As(err, &rejected) {
+			return nil, err
 		}
 		p.metrics.synced(start, first)
+	}
+	for key, s := range next {
+		if err := rejected[key]; err != nil {
+			next[key], changed[key] = service{}, nil
+			p.setOutcome(key, err, true)
+		} else {
+			p.setOutcome(key, s.err, panics.Is(s.err))
+		}
 	}
 	flows := newStale()
 	for key := range changed {
@@ -312,16 +348,23 @@ func (p *Proxy) sync(first bool) error {
 		}
 	}
 	p.keep(next)
+	if refresh { // flows that began while rules were missing were never translated
+		for _, s := range p.current {
+			for i := range s.ports {
+				flows.changed(&s.ports[i])
+			}
+		}
+	}
 	for _, d := range dirty {
 		p.metrics.programmed(d.triggers)
 	}
 	p.status.updated()
-	return p.forget(flows)
+	return flows, nil
 }
 
 // keep enters what is programmed into the books.
 func (p *Proxy) keep(next map[string]service) {
-	healthChanged := false
+	healthChanged := len(p.health.failed) > 0
 	for key, s := range next {
 		was := p.current[key]
 		p.metrics.count(was.ports, -1)
@@ -355,7 +398,15 @@ func (p *Proxy) service(key string, here where) service {
 		eps[i] = s.(*discoveryv1.EndpointSlice)
 	}
 	svc := o.(*corev1.Service)
-	return service{ports: ports(svc, eps, here), health: healthOf(svc, eps, here.node)}
+	var out service
+	out.err = panics.Call(p.cfg.Logger, "proxy", func() error {
+		if err := checkSize(svc, eps, p.cfg.MaxEndpoints); err != nil {
+			return err
+		}
+		out = service{ports: ports(svc, eps, here), health: healthOf(svc, eps, here.node)}
+		return nil
+	})
+	return out
 }
 
 // forget drops flows that go where their port no longer leads.
@@ -370,7 +421,7 @@ func (p *Proxy) forget(flows *stale) (err error) {
 	n, err := p.cfg.DeleteFlows(flows.match, flows.kinds()...)
 	p.metrics.forgot(start, n)
 	if n > 0 {
-		p.cfg.Logger.Debug("forgot flows to endpoints that are gone", "flows", n)
+		p.cfg.Logger.Debug("deleted conntrack entries of removed endpoints", "flows", n)
 	}
 	return err
 }

@@ -1,14 +1,16 @@
 package iptables
 
 import (
+	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/skiff-k8s/skiff/host/iptables"
 	"github.com/skiff-k8s/skiff/proxy"
+	"github.com/skiff-k8s/skiff/proxy/internal/syncloop"
 )
 
 // manyEndpoints is how many it takes for their rules to have no comments, as upstream: these are
@@ -22,41 +24,19 @@ const partsAtOnce = 500
 // family is the rules of one family.
 type family struct {
 	scene scene
-	tool  *iptables.Tool
-	log   *slog.Logger
+	tool  *iptables.Tracker
+	cfg   *Config
 
-	ports map[string][]proxy.Port
 	// held tells that the kernel has the rules of ports; not: unknown, write all anew.
 	held   bool
 	firsts int // lines of cluster IPs in the kernel's chain of services
 }
 
-// note takes over what has changed and returns what it replaces.
-func (f *family) note(changed map[string][]proxy.Port) (old map[string][]proxy.Port) {
-	old = make(map[string][]proxy.Port, len(changed))
-	for key, ports := range changed {
-		old[key] = f.ports[key]
-		if len(ports) == 0 {
-			delete(f.ports, key)
-		} else {
-			f.ports[key] = ports
-		}
-	}
-	return old
-}
+// Programmed implements syncloop.Family.
+func (f *family) Programmed() bool { return f.held }
 
-func (f *family) apply(changed map[string][]proxy.Port) error {
-	old := f.note(changed)
-	if !f.held {
-		return f.rebuild()
-	}
-	if err := f.update(old, changed); err != nil {
-		f.held = false
-		f.log.Warn("change rules in place; writing all anew", "err", err)
-		return f.rebuild()
-	}
-	return nil
-}
+// Invalidate implements syncloop.Family.
+func (f *family) Invalidate() { f.held = false }
 
 // parts of Services, in the order of their names.
 func (f *family) parts(services map[string][]proxy.Port) (out []part) {
@@ -70,7 +50,12 @@ func (f *family) parts(services map[string][]proxy.Port) (out []part) {
 	return out
 }
 
-func (f *family) rebuild() error {
+// Rebuild implements syncloop.Family.
+func (f *family) Rebuild(all syncloop.Services, node []netip.Addr) error {
+	if err := errors.Join(f.prepare(), f.openLoopback()); err != nil {
+		return err
+	}
+	f.scene.node = node
 	have := map[string]existing{}
 	for _, table := range []string{filter, nat} {
 		chains, rules, err := f.tool.Save(table)
@@ -80,7 +65,7 @@ func (f *family) rebuild() error {
 		have[table] = existing{chains, rules}
 	}
 	endpoints := 0
-	for _, ports := range f.ports {
+	for _, ports := range all {
 		for i := range ports {
 			if ports[i].V6 == f.scene.v6 {
 				endpoints += max(len(ports[i].Cluster), len(ports[i].Local))
@@ -92,7 +77,7 @@ func (f *family) rebuild() error {
 	if f.tool.Variant == iptables.NFT {
 		most = partsAtOnce
 	}
-	texts, firsts := f.scene.whole(f.parts(f.ports), have, most)
+	texts, firsts := f.scene.whole(f.parts(all), have, most)
 	for _, t := range texts {
 		if err := f.tool.Load(t.bytes()); err != nil {
 			return err
@@ -102,7 +87,8 @@ func (f *family) rebuild() error {
 	return nil
 }
 
-func (f *family) update(old, changed map[string][]proxy.Port) error {
+// Update implements syncloop.Family.
+func (f *family) Update(old, changed map[string][]proxy.Port) error {
 	var was, is part
 	for _, p := range f.parts(old) {
 		was.shared, was.own = append(was.shared, p.shared...), append(was.own, p.own...)
@@ -119,20 +105,6 @@ func (f *family) update(old, changed map[string][]proxy.Port) error {
 	}
 	f.firsts = firsts
 	return nil
-}
-
-// flushed is the table that the canary is gone from, if it is.
-func (f *family) flushed() (table string, err error) {
-	for _, table := range []string{mangle, filter, nat} {
-		has, err := f.tool.Has(table, canary)
-		if err != nil {
-			return "", err
-		}
-		if !has {
-			return table, nil
-		}
-	}
-	return "", nil
 }
 
 // remove takes the rules of a family away. What is not there is no error.
@@ -175,7 +147,7 @@ func remove(tool *iptables.Tool) error {
 		return nil
 	}
 	if err := tool.Load(t.bytes()); err != nil {
-		return fmt.Errorf("take rules away: %w", err)
+		return fmt.Errorf("remove rules: %w", err)
 	}
 	return nil
 }

@@ -3,8 +3,8 @@
 // plugins know, and what every kernel has.
 //
 // A change rewrites the chains of the ports that it is about, and takes single rules out of the
-// chains that all ports share. All is written anew when that fails, when the canary is gone
-// (somebody has flushed the tables) and at the start.
+// chains that all ports share. All is written anew when that fails, when another program has
+// removed any rule, and at the start.
 //
 // Owns: its chains. Must not: watch anything of the API, decide what a Service means (proxy does).
 package iptables
@@ -17,7 +17,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -25,11 +24,9 @@ import (
 
 	"github.com/skiff-k8s/skiff/host/iptables"
 	"github.com/skiff-k8s/skiff/proxy"
+	"github.com/skiff-k8s/skiff/proxy/internal/syncloop"
 	"github.com/skiff-k8s/skiff/proxy/nodeports"
 )
-
-// masqueradeBit is kube-proxy's default (--iptables-masquerade-bit 14).
-const masqueradeBit = 14
 
 // syncPeriod is kube-proxy's default (--iptables-sync-period 30s).
 const syncPeriod = 30 * time.Second
@@ -49,7 +46,7 @@ type Config struct {
 	MasqueradeBit *uint8
 	// NodeIPs are the node's own, which a load balancer's sources may admit.
 	NodeIPs []netip.Addr
-	// SyncPeriod is how often the canary is looked for; 0: the default.
+	// SyncPeriod is how often rules that the proxy has changed are read back; 0: the default.
 	SyncPeriod time.Duration
 	// Variant of the programs; nil: the one that the host uses.
 	Variant *iptables.Variant
@@ -64,12 +61,7 @@ type Config struct {
 type Backend struct {
 	cfg      Config
 	families []*family
-
-	mu      sync.Mutex
-	primary []netip.Addr
-	moved   bool // primary has changed
-	flushed bool // the canary is gone
-	loaded  bool // all families
+	loop     *syncloop.Loop
 }
 
 // New makes a Backend for the families of the service CIDRs. It touches nothing.
@@ -86,13 +78,13 @@ func New(cfg Config) (*Backend, error) {
 	if cfg.Clock == nil {
 		cfg.Clock = clock.RealClock{}
 	}
-	bit := uint8(masqueradeBit)
-	if cfg.MasqueradeBit != nil {
-		bit = *cfg.MasqueradeBit
+	mark, err := syncloop.Mark(cfg.MasqueradeBit)
+	if err != nil {
+		return nil, err
 	}
-	b := &Backend{cfg: cfg, primary: cfg.NodeIPs}
+	b := &Backend{cfg: cfg, loop: syncloop.New(cfg.NodePorts, cfg.NodeIPs, cfg.Logger)}
 	for _, v6 := range []bool{false, true} {
-		s := scene{v6: v6, nodePorts: cfg.NodePorts, masqueradeBy: 1 << bit, masqueradeIn: cfg.MasqueradeAll,
+		s := scene{v6: v6, nodePorts: cfg.NodePorts, masqueradeBy: mark, masqueradeIn: cfg.MasqueradeAll,
 			localhost: cfg.LocalhostNodePorts && !v6 && atLoopback(cfg.NodePorts)}
 		for _, p := range cfg.PodCIDRs {
 			if p.Addr().Is6() == v6 {
@@ -101,10 +93,13 @@ func New(cfg Config) (*Backend, error) {
 		}
 		for _, p := range cfg.ServiceCIDRs {
 			if p.Addr().Is6() == v6 {
-				b.families = append(b.families, &family{scene: s, log: cfg.Logger, ports: map[string][]proxy.Port{}})
+				b.families = append(b.families, &family{scene: s, cfg: &b.cfg})
 				break
 			}
 		}
+	}
+	for _, f := range b.families {
+		b.loop.Add(f.scene.v6, f)
 	}
 	return b, nil
 }
@@ -123,133 +118,50 @@ func atLoopback(w nodeports.Where) bool {
 }
 
 // Families are those that there are rules of.
-func (b *Backend) Families() (out []corev1.IPFamily) {
-	for _, f := range b.families {
-		if f.scene.v6 {
-			out = append(out, corev1.IPv6Protocol)
-		} else {
-			out = append(out, corev1.IPv4Protocol)
-		}
-	}
-	return out
-}
+func (b *Backend) Families() (out []corev1.IPFamily) { return b.loop.Families() }
 
 // SetPrimary tells the addresses of the Node object; the next Apply takes them over.
-func (b *Backend) SetPrimary(ips []netip.Addr) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.primary, b.moved = ips, true
-}
+func (b *Backend) SetPrimary(ips []netip.Addr) { b.loop.SetPrimary(ips) }
 
 // Apply implements proxy.Backend.
-func (b *Backend) Apply(changed map[string][]proxy.Port) error {
-	b.mu.Lock()
-	primary, anew := b.primary, b.moved || b.flushed
-	b.moved, b.flushed = false, false
-	b.mu.Unlock()
-	if err := b.prepare(); err != nil {
-		for _, f := range b.families {
-			f.note(changed)
-			f.held = f.held && !anew
-		}
-		return err
-	}
-	var errs []error
-	for _, f := range b.families {
-		if anew {
-			f.held = false
-		}
-		f.scene.node = nil
-		for _, a := range primary {
-			if a.Is6() == f.scene.v6 {
-				f.scene.node = append(f.scene.node, a)
-			}
-		}
-		errs = append(errs, f.apply(changed))
-	}
-	err := errors.Join(errs...)
-	b.mu.Lock()
-	b.loaded = err == nil
-	b.mu.Unlock()
-	return err
-}
+func (b *Backend) Apply(changed map[string][]proxy.Port) error { return b.loop.Apply(changed) }
 
-// prepare chooses the programs and, before rules are written anew, reads and sets sysctls.
-func (b *Backend) prepare() error {
-	if b.families[0].tool == nil {
-		v, err := iptables.Plain, error(nil)
-		if b.cfg.Variant != nil {
-			v = *b.cfg.Variant
-		} else if v, err = iptables.Detect(); err != nil {
+// prepare chooses the programs and reads the sysctl that the rules depend on.
+func (f *family) prepare() error {
+	if f.cfg.Variant == nil {
+		v, err := iptables.Detect()
+		if err != nil {
 			return err
 		}
-		b.cfg.Logger.Info("iptables of the host", "variant", v)
-		for _, f := range b.families {
-			f.tool = iptables.New(v, f.scene.v6)
-		}
+		f.cfg.Logger.Info("detected the host's iptables", "variant", v)
+		f.cfg.Variant = &v
 	}
-	for _, f := range b.families {
-		if f.held {
-			continue
-		}
-		liberal, err := os.ReadFile(filepath.Join(b.cfg.ProcSys, "net/netfilter/nf_conntrack_tcp_be_liberal"))
-		f.scene.liberal = err == nil && len(liberal) > 0 && liberal[0] != '0'
-		if !f.scene.localhost {
-			continue
-		}
-		if err := os.WriteFile(filepath.Join(b.cfg.ProcSys, "net/ipv4/conf/all/route_localnet"), []byte("1"), 0o644); err != nil {
-			return fmt.Errorf("open node ports at loopback (--iptables-localhost-nodeports=false goes without): %w", err)
-		}
+	if f.tool == nil {
+		f.tool = iptables.Track(iptables.New(*f.cfg.Variant, f.scene.v6))
+	}
+	liberal, err := os.ReadFile(filepath.Join(f.cfg.ProcSys, "net/netfilter/nf_conntrack_tcp_be_liberal"))
+	f.scene.liberal = err == nil && len(liberal) > 0 && liberal[0] != '0'
+	return nil
+}
+
+// openLoopback sets the sysctl that node ports on localhost need.
+func (f *family) openLoopback() error {
+	if !f.scene.localhost {
+		return nil
+	}
+	if err := os.WriteFile(filepath.Join(f.cfg.ProcSys, "net/ipv4/conf/all/route_localnet"), []byte("1"), 0o644); err != nil {
+		return fmt.Errorf("open node ports on localhost (disable with --iptables-localhost-nodeports=false): %w", err)
 	}
 	return nil
 }
 
 // NodePortAddresses implements proxy.Backend.
 func (b *Backend) NodePortAddresses(v6 bool) ([]netip.Addr, error) {
-	for _, f := range b.families {
-		if f.scene.v6 != v6 || f.scene.nodePorts.Everywhere(v6) {
-			continue
-		}
-		b.mu.Lock()
-		primary := b.primary
-		b.mu.Unlock()
-		return f.scene.nodePorts.Addresses(v6, primary)
-	}
-	return nil, nil
+	return b.loop.NodePortAddresses(v6)
 }
 
-// Watch looks for the canary until ctx ends, and calls refresh, which is to have Apply called,
-// when somebody has taken it away with the rules.
+// Watch calls refresh, which must lead to a call of Apply, whenever another program has removed
+// part of what was programmed. It returns when ctx is done.
 func (b *Backend) Watch(ctx context.Context, refresh func()) error {
-	tick := b.cfg.Clock.NewTicker(b.cfg.SyncPeriod)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C():
-		case <-ctx.Done():
-			return nil
-		}
-		b.mu.Lock()
-		loaded := b.loaded && !b.flushed
-		b.mu.Unlock()
-		if !loaded {
-			continue
-		}
-		for _, f := range b.families {
-			gone, err := f.flushed()
-			if err != nil {
-				b.cfg.Logger.Warn("look for the canary", "err", err)
-				continue
-			}
-			if gone == "" {
-				continue
-			}
-			b.cfg.Logger.Warn("somebody has flushed the rules; writing them anew", "table", gone)
-			b.mu.Lock()
-			b.flushed = true
-			b.mu.Unlock()
-			refresh()
-			break
-		}
-	}
+	return b.loop.Watch(ctx, b.cfg.Clock, b.cfg.SyncPeriod, refresh)
 }

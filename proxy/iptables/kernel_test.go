@@ -304,8 +304,7 @@ func Benchmark10k(b *testing.B) {
 			namespace(b)
 			begin := spent(b)
 			for b.Loop() {
-				back := backend(b, v, nil)
-				back.families = back.families[:1]
+				back := ipv4Backend(b, v)
 				if err := back.Apply(all); err != nil {
 					b.Fatal(err)
 				}
@@ -314,8 +313,7 @@ func Benchmark10k(b *testing.B) {
 		})
 		b.Run(string(v)+"/change", func(b *testing.B) {
 			namespace(b)
-			back := backend(b, v, nil)
-			back.families = back.families[:1]
+			back := ipv4Backend(b, v)
 			if err := back.Apply(all); err != nil {
 				b.Fatal(err)
 			}
@@ -346,4 +344,15 @@ func TestRemoveLeavesIPVS(t *testing.T) {
 	if got := saved(t, iptables.NFT); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
+}
+
+func ipv4Backend(t testing.TB, v iptables.Variant) *Backend {
+	t.Helper()
+	cfg := backend(t, v, nil).cfg
+	cfg.ServiceCIDRs = cfg.ServiceCIDRs[:1]
+	b, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
 }

@@ -24,7 +24,7 @@ func Remove() error {
 // Usable tells what this host lacks.
 func Usable() error {
 	if len(iptables.Installed()) == 0 {
-		return errors.New("no iptables-restore on this host; install the package iptables, or use the mode nftables, which needs none")
+		return errors.New("no iptables-restore on this host; install the iptables package or use the nftables proxy mode")
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func cases() map[string]proxy.Port {
 }
 
 func testScene(v6 bool) scene {
-	s := scene{v6: v6, masqueradeBy: 1 << masqueradeBit, localhost: !v6, pods: netip.MustParsePrefix("10.244.0.0/16"), node: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+	s := scene{v6: v6, masqueradeBy: 1 << 14, localhost: !v6, pods: netip.MustParsePrefix("10.244.0.0/16"), node: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
 	if v6 {
 		s.pods, s.node = netip.MustParsePrefix("fd00:10:244::/56"), []netip.Addr{netip.MustParseAddr("2001:db8::1")}
 	}

@@ -7,21 +7,25 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/skiff-k8s/skiff/host/iptables"
 	host "github.com/skiff-k8s/skiff/host/ipvs"
 	"github.com/skiff-k8s/skiff/host/netlink"
 	"github.com/skiff-k8s/skiff/proxy"
+	"github.com/skiff-k8s/skiff/proxy/internal/syncloop"
 )
 
 // family is what the kernel has of one family.
 type family struct {
 	scene scene
-	tool  *iptables.Tool
+	tool  *iptables.Tracker
 	log   *slog.Logger
 	sets  map[string]netlink.IPSet
 
-	ports map[string][]proxy.Port
+	owner *Backend
+	// nextRead is when IPVS and the ipsets are next compared with held.
+	nextRead time.Time
 	// held is what the kernel has; nil: unknown, compare with it.
 	held *books
 	// leaving are destinations of TCP that still have connections, resting those of other protocols that still
@@ -89,42 +93,27 @@ func (k *books) leave(name string, p part) {
 	}
 }
 
-func (f *family) note(changed map[string][]proxy.Port) (old map[string][]proxy.Port) {
-	old = make(map[string][]proxy.Port, len(changed))
-	for key, ports := range changed {
-		old[key] = f.ports[key]
-		if len(ports) == 0 {
-			delete(f.ports, key)
-		} else {
-			f.ports[key] = ports
-		}
-	}
-	return old
-}
+// Programmed implements syncloop.Family.
+func (f *family) Programmed() bool { return f.held != nil }
 
-func (f *family) apply(h *host.Handle, changed map[string][]proxy.Port) error {
-	old := f.note(changed)
-	if f.held == nil {
-		return f.rebuild(h)
-	}
-	if err := f.update(h, old, changed); err != nil {
-		f.held = nil
-		f.log.Warn("change virtual services in place; comparing all with the kernel", "err", err)
-		return f.rebuild(h)
-	}
-	return nil
-}
+// Invalidate implements syncloop.Family.
+func (f *family) Invalidate() { f.held = nil }
 
-// rebuild makes the kernel have what is wanted, by what it has.
-func (f *family) rebuild(h *host.Handle) error {
+// Rebuild makes the kernel have what is wanted, by what it has.
+func (f *family) Rebuild(wanted syncloop.Services, node []netip.Addr) error {
+	f.scene.node = node
+	if err := f.owner.prepare(f); err != nil {
+		return err
+	}
+	h := f.owner.handle
 	k := &books{servers: map[host.Service][]claimed{}, elements: map[element]int{}}
-	f.parts(f.ports, k.enter)
+	f.parts(wanted, k.enter)
 	for _, s := range f.sets {
 		if err := s.Ensure(); err != nil {
 			return err
 		}
 	}
-	if err := f.scene.load(f.tool); err != nil {
+	if err := f.scene.load(f.tool.Tool); err != nil {
 		return err
 	}
 	have := map[element]bool{}
@@ -297,8 +286,9 @@ func (f *family) finish(h *host.Handle) error {
 	return errors.Join(errs...)
 }
 
-func (f *family) update(h *host.Handle, old, changed map[string][]proxy.Port) error {
-	k := f.held
+// Update implements syncloop.Family.
+func (f *family) Update(old, changed map[string][]proxy.Port) error {
+	k, h := f.held, f.owner.handle
 	before, counts := map[host.Service]*claimed{}, map[element]int{}
 	look := func(_ string, p part) {
 		for _, s := range p.servers {

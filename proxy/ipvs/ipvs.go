@@ -17,7 +17,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -27,6 +26,7 @@ import (
 	host "github.com/skiff-k8s/skiff/host/ipvs"
 	"github.com/skiff-k8s/skiff/host/netlink"
 	"github.com/skiff-k8s/skiff/proxy"
+	"github.com/skiff-k8s/skiff/proxy/internal/syncloop"
 	"github.com/skiff-k8s/skiff/proxy/nodeports"
 )
 
@@ -35,9 +35,8 @@ const device = "kube-ipvs0"
 
 // Defaults of kube-proxy.
 const (
-	masqueradeBit = 14
-	scheduler     = "rr"
-	syncPeriod    = 30 * time.Second
+	scheduler  = "rr"
+	syncPeriod = 30 * time.Second
 )
 
 // Config configures a Backend.
@@ -71,13 +70,10 @@ type Config struct {
 
 // Backend implements proxy.Backend.
 type Backend struct {
-	cfg Config
-
-	mu       sync.Mutex // of all below: Watch works on what Apply does
+	cfg      Config
 	families []*family
+	loop     *syncloop.Loop
 	handle   *host.Handle
-	primary  []netip.Addr
-	moved    bool
 }
 
 // New makes a Backend for the families of the service CIDRs. It touches nothing.
@@ -97,71 +93,39 @@ func New(cfg Config) (*Backend, error) {
 	if cfg.Clock == nil {
 		cfg.Clock = clock.RealClock{}
 	}
-	bit := uint8(masqueradeBit)
-	if cfg.MasqueradeBit != nil {
-		bit = *cfg.MasqueradeBit
+	mark, err := syncloop.Mark(cfg.MasqueradeBit)
+	if err != nil {
+		return nil, err
 	}
-	b := &Backend{cfg: cfg, primary: cfg.NodeIPs}
+	b := &Backend{cfg: cfg, loop: syncloop.New(cfg.NodePorts, cfg.NodeIPs, cfg.Logger)}
 	for _, v6 := range []bool{false, true} {
 		of := func(p netip.Prefix) bool { return p.Addr().Is6() == v6 }
 		if !slices.ContainsFunc(cfg.ServiceCIDRs, of) {
 			continue
 		}
-		s := scene{v6: v6, scheduler: cfg.Scheduler, nodePorts: cfg.NodePorts, masqueradeBy: 1 << bit, masqueradeIn: cfg.MasqueradeAll, exclude: cfg.Exclude}
+		s := scene{v6: v6, scheduler: cfg.Scheduler, nodePorts: cfg.NodePorts, masqueradeBy: mark, masqueradeIn: cfg.MasqueradeAll, exclude: cfg.Exclude}
 		if i := slices.IndexFunc(cfg.PodCIDRs, of); i >= 0 {
 			s.pods = cfg.PodCIDRs[i]
 		}
-		b.families = append(b.families, &family{scene: s, log: cfg.Logger, sets: sets(v6), ports: map[string][]proxy.Port{}, leaving: map[lead]bool{}, resting: map[lead]bool{}})
+		b.families = append(b.families, &family{scene: s, log: cfg.Logger, sets: sets(v6), owner: b, leaving: map[lead]bool{}, resting: map[lead]bool{}})
+	}
+	for _, f := range b.families {
+		b.loop.Add(f.scene.v6, f)
 	}
 	return b, nil
 }
 
 // Families are those that there are virtual services of.
-func (b *Backend) Families() (out []corev1.IPFamily) {
-	for _, f := range b.families {
-		if f.scene.v6 {
-			out = append(out, corev1.IPv6Protocol)
-		} else {
-			out = append(out, corev1.IPv4Protocol)
-		}
-	}
-	return out
-}
+func (b *Backend) Families() (out []corev1.IPFamily) { return b.loop.Families() }
 
 // SetPrimary tells the addresses of the Node object; the next Apply takes them over.
-func (b *Backend) SetPrimary(ips []netip.Addr) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.primary, b.moved = ips, true
-}
+func (b *Backend) SetPrimary(ips []netip.Addr) { b.loop.SetPrimary(ips) }
 
 // Apply implements proxy.Backend.
-func (b *Backend) Apply(changed map[string][]proxy.Port) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, f := range b.families {
-		if b.moved {
-			f.held = nil
-		}
-	}
-	b.moved = false
-	if err := b.prepare(); err != nil {
-		for _, f := range b.families {
-			f.note(changed)
-			f.held = nil
-		}
-		return err
-	}
-	var errs []error
-	for _, f := range b.families {
-		errs = append(errs, f.apply(b.handle, changed))
-	}
-	return errors.Join(errs...)
-}
+func (b *Backend) Apply(changed map[string][]proxy.Port) error { return b.loop.Apply(changed) }
 
-// prepare opens what is needed; before all is compared with the kernel, it looks which addresses there
-// are and sets sysctls.
-func (b *Backend) prepare() error {
+// open connects to IPVS and chooses the iptables programs, once.
+func (b *Backend) open() error {
 	if b.handle == nil {
 		variant, err := iptables.Detect()
 		if err != nil {
@@ -171,16 +135,21 @@ func (b *Backend) prepare() error {
 			return err
 		}
 		for _, f := range b.families {
-			f.tool = iptables.New(variant, f.scene.v6)
+			f.tool = iptables.Track(iptables.New(variant, f.scene.v6))
 		}
 		if b.cfg.TCPTimeout > 0 || b.cfg.TCPFinTimeout > 0 || b.cfg.UDPTimeout > 0 {
 			if err := b.handle.SetTimeouts(b.cfg.TCPTimeout, b.cfg.TCPFinTimeout, b.cfg.UDPTimeout); err != nil {
-				b.cfg.Logger.Warn("connections keep their timeouts", "err", err)
+				b.cfg.Logger.Warn("cannot set IPVS connection timeouts", "err", err)
 			}
 		}
 	}
-	if !slices.ContainsFunc(b.families, func(f *family) bool { return f.held == nil }) {
-		return nil
+	return nil
+}
+
+// prepare creates the device, sets sysctls and reads the host's addresses before a rebuild.
+func (b *Backend) prepare(f *family) error {
+	if err := b.open(); err != nil {
+		return err
 	}
 	if err := netlink.EnsureDummy(device); err != nil {
 		return err
@@ -195,12 +164,7 @@ func (b *Backend) prepare() error {
 			return fmt.Errorf("set sysctl net/ipv4/%s: %w", kv[0], err)
 		}
 	}
-	for _, f := range b.families {
-		if err := b.look(f); err != nil {
-			return err
-		}
-	}
-	return nil
+	return b.look(f)
 }
 
 // look finds out at which addresses node ports are open.
@@ -210,12 +174,7 @@ func (b *Backend) look(f *family) error {
 		return err
 	}
 	s := &f.scene
-	s.node, s.local, s.open = nil, nil, nil
-	for _, a := range b.primary {
-		if a.Is6() == s.v6 {
-			s.node = append(s.node, a)
-		}
-	}
+	s.local, s.open = nil, nil
 	for _, a := range all {
 		if a.Is6() != s.v6 || a.IsLoopback() || a.IsLinkLocalUnicast() || slices.Contains(s.local, a) {
 			continue
@@ -233,60 +192,13 @@ func (b *Backend) look(f *family) error {
 
 // NodePortAddresses implements proxy.Backend.
 func (b *Backend) NodePortAddresses(v6 bool) ([]netip.Addr, error) {
-	for _, f := range b.families {
-		if f.scene.v6 != v6 || f.scene.nodePorts.Everywhere(v6) {
-			continue
-		}
-		b.mu.Lock()
-		primary := b.primary
-		b.mu.Unlock()
-		return f.scene.nodePorts.Addresses(v6, primary)
-	}
-	return nil, nil
+	return b.loop.NodePortAddresses(v6)
 }
 
-// Watch looks after rules, addresses and destinations that leave until ctx ends, and calls refresh, which is
-// to have Apply called, when they are no longer what they were.
+// Watch calls refresh, which must lead to a call of Apply, whenever another program has removed
+// part of what was programmed. It returns when ctx is done.
 func (b *Backend) Watch(ctx context.Context, refresh func()) error {
-	tick := b.cfg.Clock.NewTicker(b.cfg.SyncPeriod)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C():
-		case <-ctx.Done():
-			return nil
-		}
-		if b.changed() {
-			refresh()
-		}
-	}
-}
-
-func (b *Backend) changed() (yes bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, f := range b.families {
-		if f.held == nil {
-			continue
-		}
-		if err := f.finish(b.handle); err != nil {
-			b.cfg.Logger.Warn("take away endpoints that have left", "err", err)
-		}
-		was := slices.Clone(f.scene.local)
-		has, err := f.tool.Has("filter", canary)
-		if err == nil {
-			err = b.look(f)
-		}
-		if err != nil {
-			b.cfg.Logger.Warn("look after rules and addresses", "err", err)
-			continue
-		}
-		if !has || !slices.Equal(was, f.scene.local) {
-			b.cfg.Logger.Info("rules or addresses are no longer the same", "flushed", !has)
-			f.held, yes = nil, true
-		}
-	}
-	return yes
+	return b.loop.Watch(ctx, b.cfg.Clock, b.cfg.SyncPeriod, refresh)
 }
 
 // Usable tells what the kernel lacks.

@@ -23,7 +23,7 @@ var (
 )
 
 func testScene() scene {
-	return scene{scheduler: "rr", node: []netip.Addr{node}, local: []netip.Addr{node, ext}, open: []netip.Addr{node}, masqueradeBy: 1 << masqueradeBit,
+	return scene{scheduler: "rr", node: []netip.Addr{node}, local: []netip.Addr{node, ext}, open: []netip.Addr{node}, masqueradeBy: 1 << 14,
 		pods: netip.MustParsePrefix("10.244.0.0/16")}
 }
 

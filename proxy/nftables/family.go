@@ -2,32 +2,30 @@ package nftables
 
 import (
 	"bytes"
-	"log/slog"
 	"net/netip"
 	"slices"
 
 	"github.com/skiff-k8s/skiff/host/nft"
 	"github.com/skiff-k8s/skiff/proxy"
+	"github.com/skiff-k8s/skiff/proxy/internal/syncloop"
 )
 
 // family is the table of one family.
 type family struct {
 	scene   scene
 	table   *nft.Table
-	log     *slog.Logger
 	primary []netip.Addr // of the node
 
-	ports map[string][]proxy.Port
 	// held is what the kernel has; nil: unknown, start anew.
 	held *books
 }
 
-func newFamily(s scene, table string, log *slog.Logger) *family {
+func newFamily(s scene, table string) *family {
 	fam := nft.IPv4
 	if s.v6 {
 		fam = nft.IPv6
 	}
-	return &family{scene: s, table: nft.NewTable(fam, table), log: log, ports: map[string][]proxy.Port{}}
+	return &family{scene: s, table: nft.NewTable(fam, table)}
 }
 
 // books say what the kernel holds: who has each front, and what several ports share.
@@ -124,25 +122,22 @@ func (k *books) name(b *nft.Batch, l balancer, mark uint32) names {
 	return n
 }
 
-func (f *family) apply(changed map[string][]proxy.Port) error {
-	old := make(map[string][]proxy.Port, len(changed))
-	for key, ports := range changed {
-		old[key] = f.ports[key]
-		if len(ports) == 0 {
-			delete(f.ports, key)
-		} else {
-			f.ports[key] = ports
-		}
+// Programmed implements syncloop.Family.
+func (f *family) Programmed() bool { return f.held != nil }
+
+// Invalidate implements syncloop.Family.
+func (f *family) Invalidate() { f.held = nil }
+
+// Drifted implements syncloop.Family.
+func (f *family) Drifted(syncloop.Services, bool) (bool, error) { return f.table.Drifted() }
+
+// Inherit implements syncloop.Family.
+func (f *family) Inherit() (func() (bool, error), error) {
+	snapshot, err := f.table.Snapshot()
+	if err != nil {
+		return nil, err
 	}
-	if f.held == nil {
-		return f.rebuild()
-	}
-	if err := f.update(old, changed); err != nil {
-		f.held = nil // what the books say may differ from the kernel by now
-		f.log.Warn("change services in place; starting the table anew", "err", err)
-		return f.rebuild()
-	}
-	return nil
+	return snapshot.Repair, nil
 }
 
 // mine calls do with the ports of this family.
@@ -154,9 +149,10 @@ func (f *family) mine(ports []proxy.Port, do func(*proxy.Port)) {
 	}
 }
 
-// rebuild replaces the table in one transaction: no packet sees it half done, and clients
+// Rebuild replaces the table in one transaction: no packet sees it half done, and clients
 // stay with their endpoints.
-func (f *family) rebuild() error {
+func (f *family) Rebuild(all syncloop.Services, node []netip.Addr) error {
+	f.primary = node
 	k, b := newBooks(), f.table.Reset()
 	faithful, err := f.clients()
 	if err != nil {
@@ -176,7 +172,7 @@ func (f *family) rebuild() error {
 		}
 		add(el)
 	}
-	for _, ports := range f.ports {
+	for _, ports := range all {
 		f.mine(ports, func(p *proxy.Port) {
 			claims(p, k.claim)
 			sharing(p, func(s shared) { k.shared[s]++ })
@@ -204,8 +200,8 @@ func (f *family) rebuild() error {
 // id names an element among those of the table.
 type id struct{ set, key string }
 
-// update changes what differs. Books that it leaves after an error are wrong.
-func (f *family) update(old, changed map[string][]proxy.Port) error {
+// Update changes what differs. Books that it leaves after an error are wrong.
+func (f *family) Update(old, changed map[string][]proxy.Port) error {
 	k, b := f.held, f.table.Begin()
 	touched := map[front]claim{} // with whose they were before; the zero claim: nobody's
 	counts := map[shared]int{}   // as they were before

@@ -6,19 +6,18 @@
 package nftables
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net/netip"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/clock"
 
 	"github.com/skiff-k8s/skiff/host/nft"
 	"github.com/skiff-k8s/skiff/proxy"
+	"github.com/skiff-k8s/skiff/proxy/internal/syncloop"
 )
-
-// masqueradeBit is kube-proxy's default (--iptables-masquerade-bit 14).
-const masqueradeBit = 14
 
 // Config configures a Backend.
 type Config struct {
@@ -36,15 +35,14 @@ type Config struct {
 	// NodeIPs are the node's own, which a load balancer's sources may admit.
 	NodeIPs []netip.Addr
 	Logger  *slog.Logger
+	// MasqueradeBitSet makes a MasqueradeBit of 0 mean bit 0.
+	MasqueradeBitSet bool
 }
 
 // Backend implements proxy.Backend.
 type Backend struct {
 	families []*family
-
-	mu      sync.Mutex
-	primary []netip.Addr
-	moved   bool // primary has changed
+	loop     *syncloop.Loop
 }
 
 // New makes a Backend for the families of the service CIDRs. It touches nothing; the
@@ -53,13 +51,17 @@ func New(cfg Config) (*Backend, error) {
 	if cfg.Table == "" || len(cfg.ServiceCIDRs) == 0 {
 		return nil, errors.New("nftables proxy needs a table name and a service CIDR")
 	}
-	bit := cfg.MasqueradeBit
-	if bit == 0 {
-		bit = masqueradeBit
+	var bit *uint8
+	if cfg.MasqueradeBit != 0 || cfg.MasqueradeBitSet {
+		bit = &cfg.MasqueradeBit
 	}
-	b := &Backend{primary: cfg.NodeIPs}
+	mark, err := syncloop.Mark(bit)
+	if err != nil {
+		return nil, err
+	}
+	b := &Backend{loop: syncloop.New(cfg.NodePorts, cfg.NodeIPs, cfg.Logger)}
 	for _, v6 := range []bool{false, true} {
-		s := scene{v6: v6, nodePorts: cfg.NodePorts, masqueradeBy: 1 << bit, masqueradeIn: cfg.MasqueradeAll}
+		s := scene{v6: v6, nodePorts: cfg.NodePorts, masqueradeBy: mark, masqueradeIn: cfg.MasqueradeAll}
 		for _, p := range cfg.ServiceCIDRs {
 			if p.Addr().Is6() == v6 {
 				s.services = append(s.services, p)
@@ -71,23 +73,17 @@ func New(cfg Config) (*Backend, error) {
 			}
 		}
 		if len(s.services) > 0 {
-			b.families = append(b.families, newFamily(s, cfg.Table, cfg.Logger))
+			b.families = append(b.families, newFamily(s, cfg.Table))
 		}
+	}
+	for _, f := range b.families {
+		b.loop.Add(f.scene.v6, f)
 	}
 	return b, nil
 }
 
 // Families are those that there are tables of.
-func (b *Backend) Families() (out []corev1.IPFamily) {
-	for _, f := range b.families {
-		if f.scene.v6 {
-			out = append(out, corev1.IPv6Protocol)
-		} else {
-			out = append(out, corev1.IPv4Protocol)
-		}
-	}
-	return out
-}
+func (b *Backend) Families() (out []corev1.IPFamily) { return b.loop.Families() }
 
 // Remove takes the tables away.
 func Remove(table string) error {
@@ -95,44 +91,18 @@ func Remove(table string) error {
 }
 
 // SetPrimary tells the addresses of the Node object; the next Apply takes them over.
-func (b *Backend) SetPrimary(ips []netip.Addr) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.primary, b.moved = ips, true
-}
+func (b *Backend) SetPrimary(ips []netip.Addr) { b.loop.SetPrimary(ips) }
 
 // Apply implements proxy.Backend.
-func (b *Backend) Apply(changed map[string][]proxy.Port) error {
-	b.mu.Lock()
-	primary, moved := b.primary, b.moved
-	b.moved = false
-	b.mu.Unlock()
-	var errs []error
-	for _, f := range b.families {
-		if moved {
-			f.held = nil
-		}
-		f.primary = nil
-		for _, a := range primary {
-			if a.Is6() == f.scene.v6 {
-				f.primary = append(f.primary, a)
-			}
-		}
-		errs = append(errs, f.apply(changed))
-	}
-	return errors.Join(errs...)
-}
+func (b *Backend) Apply(changed map[string][]proxy.Port) error { return b.loop.Apply(changed) }
 
 // NodePortAddresses implements proxy.Backend.
 func (b *Backend) NodePortAddresses(v6 bool) ([]netip.Addr, error) {
-	for _, f := range b.families {
-		if f.scene.v6 != v6 || f.scene.nodePorts.Everywhere(v6) {
-			continue
-		}
-		b.mu.Lock()
-		primary := b.primary
-		b.mu.Unlock()
-		return f.scene.nodePorts.Addresses(v6, primary)
-	}
-	return nil, nil
+	return b.loop.NodePortAddresses(v6)
+}
+
+// Watch calls refresh, which must lead to a call of Apply, whenever another program has removed
+// part of what was programmed. It returns when ctx is done.
+func (b *Backend) Watch(ctx context.Context, refresh func()) error {
+	return b.loop.Watch(ctx, clock.RealClock{}, 0, refresh)
 }

@@ -76,7 +76,7 @@ func (w Where) Addresses(v6 bool, primary []netip.Addr) (out []netip.Addr, err e
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("no address of this host is among those of --nodeport-addresses")
+		return nil, fmt.Errorf("no address of this host matches --nodeport-addresses")
 	}
 	return out, nil
 }
