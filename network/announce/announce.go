@@ -23,6 +23,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/skiff-k8s/skiff/host/netlink"
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 const (
@@ -88,7 +89,7 @@ func New(cfg Config) (*Announcer, error) {
 		cfg.Clock = clock.RealClock{}
 	}
 	if cfg.Host == nil {
-		cfg.Host = newMachine(cfg.Table)
+		cfg.Host = newMachine(cfg.Table, cfg.Logger)
 	}
 	a := &Announcer{cfg: cfg, kick: make(chan struct{}, 1), own: map[netip.Addr]int{}, warned: map[netip.Addr]string{}}
 	matters := func(o any) bool {
@@ -130,9 +131,6 @@ func (a *Announcer) wake() {
 
 // Run keeps the addresses until ctx ends. They stay then, for the next process.
 func (a *Announcer) Run(ctx context.Context) error {
-	if !cache.WaitForCacheSync(ctx.Done(), a.cfg.Services.HasSynced) {
-		return nil
-	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -144,9 +142,20 @@ func (a *Announcer) Run(ctx context.Context) error {
 	for _, k := range kept {
 		a.own[k] = 0
 	}
+	if !a.cfg.Services.HasSynced() {
+		wg.Go(func() {
+			if cache.WaitForCacheSync(ctx.Done(), a.cfg.Services.HasSynced) {
+				a.wake()
+			}
+		})
+	}
 	watching := false
 	for {
-		settled, err := a.reconcile()
+		var settled bool
+		err := panics.Call(a.cfg.Logger, "announce", func() (err error) {
+			settled, err = a.reconcile()
+			return err
+		})
 		if err != nil {
 			a.cfg.Logger.Error("announce addresses of load balancers", "err", err)
 		}
@@ -155,7 +164,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 			watching = true
 			wg.Go(func() {
 				if err := a.cfg.Host.Watch(ctx, a.wake); err != nil && ctx.Err() == nil {
-					a.cfg.Logger.Warn("watch links; addresses are looked after less often", "err", err)
+					a.cfg.Logger.Warn("cannot watch links; checking addresses less often", "err", err)
 				}
 			})
 		}
@@ -183,7 +192,15 @@ func (a *Announcer) Run(ctx context.Context) error {
 // reconcile makes the addresses on the links be those that the Services say. It is settled when the
 // neighbours have been told often enough.
 func (a *Announcer) reconcile() (settled bool, err error) {
-	want := wanted(a.services(), a.cfg.NodeName, a.cfg.Annotation, a.own)
+	want := map[netip.Addr]bool{}
+	if a.cfg.Services.HasSynced() {
+		want = wanted(a.services(), a.cfg.NodeName, a.cfg.Annotation, a.own)
+	} else {
+		for addr := range a.own { // those of the previous run
+			want[addr] = true
+		}
+	}
+	maps.DeleteFunc(a.warned, func(addr netip.Addr, _ string) bool { return !want[addr] })
 	if len(want) == 0 && len(a.own) == 0 {
 		return true, nil
 	}
@@ -201,8 +218,7 @@ func (a *Announcer) reconcile() (settled bool, err error) {
 			continue
 		}
 		delete(a.own, gone)
-		delete(a.warned, gone)
-		a.cfg.Logger.Info("address is announced no more", "address", gone)
+		a.cfg.Logger.Info("address is no longer announced", "address", gone)
 	}
 	places := map[netip.Addr]string{}
 	for _, addr := range slices.SortedFunc(maps.Keys(want), netip.Addr.Compare) {
@@ -266,7 +282,7 @@ func (a *Announcer) warn(addr netip.Addr, err error) {
 // place is the link that an address goes to.
 func (a *Announcer) place(links []netlink.Link, addr netip.Addr) (string, error) {
 	if _, ours := a.own[addr]; !ours && has(links, addr) {
-		return "", errors.New("the machine has it already; take it out of the pool, or off the machine")
+		return "", errors.New("the host already has this address; remove it from the pool or from the host")
 	}
 	return place(links, addr, a.cfg.NodeIPs, a.cfg.PodLink)
 }

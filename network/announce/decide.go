@@ -10,18 +10,24 @@ import (
 	"github.com/skiff-k8s/skiff/host/netlink"
 )
 
+// maxAddresses is how many of one Service's addresses are announced. skiff assigns one per family.
+const maxAddresses = 16
+
 // wanted are the addresses of Services that name the node. A Service that names none (somebody has
 // replaced the object) stays where it is until it does.
 func wanted(services []*corev1.Service, node, annotation string, own map[netip.Addr]int) map[netip.Addr]bool {
 	out := map[netip.Addr]bool{}
 	for _, s := range services {
 		who, named := s.Annotations[annotation]
-		for _, in := range s.Status.LoadBalancer.Ingress {
+		ingress := s.Status.LoadBalancer.Ingress
+		for _, in := range ingress[:min(len(ingress), maxAddresses)] {
 			a, err := netip.ParseAddr(in.IP)
 			if err != nil || in.IPMode != nil && *in.IPMode != corev1.LoadBalancerIPModeVIP {
 				continue
 			}
-			a = a.Unmap()
+			if a = a.Unmap().WithZone(""); !a.IsGlobalUnicast() && !a.IsLinkLocalUnicast() {
+				continue
+			}
 			_, here := own[a]
 			if who == node || !named && here {
 				out[a] = true
@@ -52,7 +58,7 @@ func place(links []netlink.Link, a netip.Addr, nodeIPs []netip.Addr, podLink str
 		best = carrier
 	}
 	if best == "" {
-		return "", errors.New("no link of this node is up that has it in its prefix or has the node's address of its family")
+		return "", errors.New("no interface that is up is in its subnet or has a node address of its IP family")
 	}
 	return best, nil
 }

@@ -3,11 +3,14 @@ package announce
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/skiff-k8s/skiff/host/netlink"
 	"github.com/skiff-k8s/skiff/host/nft"
+	"github.com/skiff-k8s/skiff/internal/repair"
 )
 
 // The table has one set, of address and protocol, and one rule: what arrives at the host itself
@@ -24,13 +27,17 @@ func families() []nft.Family { return []nft.Family{nft.IPv4, nft.IPv6} }
 
 // machine is the host that this process runs on.
 type machine struct {
-	table string
+	table  string
+	tables [2]*nft.Managed // by nft.Family
+	log    *slog.Logger
 	// kept is what the tables hold, once known.
 	kept  []netip.Addr
 	known bool
 }
 
-func newMachine(table string) *machine { return &machine{table: table} }
+func newMachine(table string, log *slog.Logger) *machine {
+	return &machine{table: table, log: log, tables: [2]*nft.Managed{nft.NewManaged(nft.IPv4, table), nft.NewManaged(nft.IPv6, table)}}
+}
 
 func (m *machine) Links() ([]netlink.Link, error) {
 	h, err := netlink.Open()
@@ -45,13 +52,7 @@ func (m *machine) Add(link string, a netip.Addr) error      { return netlink.Add
 func (m *machine) Remove(a netip.Addr) error                { return netlink.RemoveVirtualAddress(a) }
 func (m *machine) Announce(link string, a netip.Addr) error { return netlink.AnnounceAddress(link, a) }
 
-func (m *machine) Kept() ([]netip.Addr, error) {
-	out, err := kept(m.table)
-	if err == nil {
-		m.kept, m.known = out, true
-	}
-	return out, err
-}
+func (m *machine) Kept() ([]netip.Addr, error) { return kept(m.table) }
 
 func kept(table string) ([]netip.Addr, error) {
 	var out []netip.Addr
@@ -93,22 +94,23 @@ func (m *machine) Keep(addrs []netip.Addr) error {
 			}
 		}
 		if len(els) == 0 {
-			if err := nft.Remove(f, m.table); err != nil {
+			if err := m.tables[f].Remove(); err != nil {
 				return err
 			}
 			continue
 		}
-		b := nft.NewTable(f, m.table).Reset()
-		key := []nft.Field{nft.Daddr, nft.Proto}
-		b.AddSet(nft.Set{Name: addressSet, Key: key})
-		b.AddChains(nft.Chain{Name: "input", Hook: &nft.Hook{Type: "filter", Point: "input", Priority: 0},
-			Rules: []nft.Rule{
-				// Answers to what the node itself sends to its Services: the address is its source too.
-				{nft.Equal{Field: nft.CtState, Mask: nft.CtEstablished | nft.CtRelated, Value: 0, Not: true}, nft.Accept{}},
-				{nft.InSet{Key: key, Set: addressSet}, nft.Reject{}},
-			}})
-		b.AddElements(addressSet, els)
-		if err := b.Commit(); err != nil {
+		err := m.tables[f].Replace(func(b *nft.Batch) {
+			key := []nft.Field{nft.Daddr, nft.Proto}
+			b.AddSet(nft.Set{Name: addressSet, Key: key})
+			b.AddChains(nft.Chain{Name: "input", Hook: &nft.Hook{Type: "filter", Point: "input", Priority: 0},
+				Rules: []nft.Rule{
+					// Answers to what the node itself sends to its Services: the address is its source too.
+					{nft.Equal{Field: nft.CtState, Mask: nft.CtEstablished | nft.CtRelated, Value: 0, Not: true}, nft.Accept{}},
+					{nft.InSet{Key: key, Set: addressSet}, nft.Reject{}},
+				}})
+			b.AddElements(addressSet, els)
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -117,6 +119,14 @@ func (m *machine) Keep(addrs []netip.Addr) error {
 }
 
 func (m *machine) Watch(ctx context.Context, changed func()) error {
+	var repairs sync.WaitGroup
+	defer repairs.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, table := range m.tables {
+		check := repair.Check{Name: "load balancer rules", Repair: table.Repair, Logger: m.log}
+		repairs.Go(func() { _ = check.Run(ctx) }) // it never fails
+	}
 	w, err := netlink.Watch()
 	if err != nil {
 		return err

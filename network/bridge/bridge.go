@@ -52,6 +52,13 @@ type Bridge struct {
 	mtu  int   // of new ports
 	// addressOnly: see SetAddressOnly.
 	addressOnly bool
+
+	// setup serializes SetPodCIDRs and repairs. Its holder may read pool without mu.
+	setup  sync.Mutex
+	link   *netlink.Bridge
+	egress [2]*nft.Managed // by nft.Family
+	// ports is shared by Attach and Detach, and exclusive while ports are repaired.
+	ports sync.RWMutex
 }
 
 // ErrNoPodCIDR says that the node has no pod CIDR yet.
@@ -66,11 +73,12 @@ func New(cfg Config) (*Bridge, error) {
 		cfg.ProcSys = "/proc/sys"
 	}
 	if err := os.MkdirAll(cfg.StateDir, 0o700); err != nil {
-		return nil, fmt.Errorf("make network state directory: %w", err)
+		return nil, fmt.Errorf("create network state directory: %w", err)
 	}
 	b := &Bridge{cfg: cfg, mtu: cfg.MTU, addressOnly: cfg.AddressOnly}
+	b.egress = [2]*nft.Managed{nft.NewManaged(nft.IPv4, cfg.Name), nft.NewManaged(nft.IPv6, cfg.Name)}
 	text, err := os.ReadFile(b.cidrFile())
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) || err == nil && len(text) == 0 { // a power failure can leave it empty
 		return b, nil
 	}
 	if err != nil {
@@ -93,6 +101,8 @@ func (b *Bridge) SetPodCIDRs(cidrs []netip.Prefix) error {
 	if len(cidrs) == 0 {
 		return ErrNoPodCIDR
 	}
+	b.setup.Lock()
+	defer b.setup.Unlock()
 	gateways := make([]netip.Prefix, len(cidrs))
 	for i, c := range cidrs {
 		gateways[i] = netip.PrefixFrom(c.Masked().Addr().Next(), c.Bits())
@@ -115,6 +125,7 @@ func (b *Bridge) SetPodCIDRs(cidrs []netip.Prefix) error {
 	if err := netlink.EnsureBridge(link); err != nil {
 		return err
 	}
+	b.link = &link
 	if err := b.setSysctls(); err != nil {
 		return err
 	}
@@ -130,7 +141,7 @@ func (b *Bridge) SetPodCIDRs(cidrs []netip.Prefix) error {
 		return err
 	}
 	if err := writeFile(b.cidrFile(), joinPrefixes(cidrs)); err != nil {
-		return fmt.Errorf("keep pod CIDRs: %w", err)
+		return fmt.Errorf("save pod CIDRs: %w", err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -222,6 +233,8 @@ func (b *Bridge) Attach(ctx context.Context, id, path string) ([]netip.Addr, err
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	b.ports.RLock()
+	defer b.ports.RUnlock()
 	addrs, err := p.take(id)
 	if err != nil {
 		return nil, err
@@ -230,6 +243,11 @@ func (b *Bridge) Attach(ctx context.Context, id, path string) ([]netip.Addr, err
 		Bridge: b.cfg.Name, HostLink: b.portName(id), NetNS: path, Link: "eth0", MTU: mtu,
 		Addresses: addrs, Gateways: p.gateways(),
 	})
+	if err == nil {
+		if err = writeFile(b.namespaceFile(id), path); err != nil {
+			err = errors.Join(err, netlink.RemoveLink(b.portName(id)))
+		}
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("attach sandbox %s: %w", id, err), p.release(id))
 	}
@@ -238,6 +256,11 @@ func (b *Bridge) Attach(ctx context.Context, id, path string) ([]netip.Addr, err
 
 // Detach takes a sandbox off the bridge and frees its addresses. Idempotent.
 func (b *Bridge) Detach(_ context.Context, id string) error {
+	b.ports.RLock()
+	defer b.ports.RUnlock()
+	if err := os.Remove(b.namespaceFile(id)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("detach sandbox %s: %w", id, err)
+	}
 	if err := netlink.RemoveLink(b.portName(id)); err != nil {
 		return fmt.Errorf("detach sandbox %s: %w", id, err)
 	}
@@ -253,17 +276,19 @@ func (b *Bridge) Detach(_ context.Context, id string) error {
 // Remove takes away the bridge, all its ports and the address book of a cluster that
 // is going down. It needs no running Bridge.
 func Remove(cfg Config) error {
-	ports, err := netlink.PortsOf(cfg.Name)
-	if err != nil {
-		return err
+	isPort := func(name string) bool {
+		digits, ok := strings.CutPrefix(name, PortPrefix(cfg.Name))
+		_, err := hex.DecodeString(digits)
+		return ok && err == nil && len(digits) == hashDigits
 	}
-	var errs []error
-	for _, p := range ports {
-		errs = append(errs, netlink.RemoveLink(p))
+	// Without a record of the pod CIDRs, a bridge that skiff did not label may be another program's.
+	if _, err := os.Stat((&Bridge{cfg: cfg}).cidrFile()); errors.Is(err, os.ErrNotExist) {
+		if foreign, err := netlink.ForeignLink(cfg.Name); foreign || err != nil {
+			return err
+		}
 	}
-	errs = append(errs, netlink.RemoveLink(cfg.Name), nft.Remove(nft.IPv4, cfg.Name), nft.Remove(nft.IPv6, cfg.Name),
+	return errors.Join(netlink.RemoveBridge(cfg.Name, isPort), nft.Remove(nft.IPv4, cfg.Name), nft.Remove(nft.IPv6, cfg.Name),
 		os.RemoveAll(filepath.Join(cfg.StateDir, "addresses")))
-	return errors.Join(errs...)
 }
 
 // Link names have at most 15 bytes; 8 hex digits of the sandbox tell ports apart.

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // pool is the address book: one file an address, holding the sandbox that has it. A file
@@ -25,7 +28,7 @@ type pool struct {
 
 func openPool(dir string, cidrs []netip.Prefix) (*pool, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make address book: %w", err)
+		return nil, fmt.Errorf("create the pod address directory: %w", err)
 	}
 	p := &pool{dir: dir, taken: map[netip.Addr]string{}, byID: map[string][]netip.Addr{}}
 	for _, c := range cidrs {
@@ -34,7 +37,7 @@ func openPool(dir string, cidrs []netip.Prefix) (*pool, error) {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("read address book: %w", err)
+		return nil, fmt.Errorf("read the pod address directory: %w", err)
 	}
 	for _, e := range entries {
 		a, err := netip.ParseAddr(e.Name())
@@ -43,7 +46,7 @@ func openPool(dir string, cidrs []netip.Prefix) (*pool, error) {
 		}
 		id, err := os.ReadFile(filepath.Join(dir, e.Name()))
 		if err != nil {
-			return nil, fmt.Errorf("read address book entry: %w", err)
+			return nil, fmt.Errorf("read pod address record: %w", err)
 		}
 		p.taken[a] = string(id)
 		p.byID[string(id)] = append(p.byID[string(id)], a)
@@ -69,6 +72,13 @@ func (p *pool) used() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.byID)
+}
+
+// sandboxes returns the addresses of each sandbox.
+func (p *pool) sandboxes() map[string][]netip.Addr {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.byID)
 }
 
 func (p *pool) has(id string) bool {
@@ -113,7 +123,7 @@ func (p *pool) takeOne(i int, id string) (netip.Addr, error) {
 		}
 	}
 	if err := writeFile(filepath.Join(p.dir, a.String()), id); err != nil {
-		return netip.Addr{}, fmt.Errorf("enter address %s: %w", a, err)
+		return netip.Addr{}, fmt.Errorf("record address %s: %w", a, err)
 	}
 	p.taken[a], p.byID[id], p.next[i] = id, append(p.byID[id], a), a.Next()
 	return a, nil
@@ -144,9 +154,5 @@ func (p *pool) releaseLocked(id string) error {
 // writeFile replaces a file whole. It is not synced: after a power cut the
 // sandboxes are gone, and so are their addresses.
 func writeFile(path, text string) error {
-	tmp := filepath.Join(filepath.Dir(path), ".new-"+filepath.Base(path))
-	if err := os.WriteFile(tmp, []byte(text), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(tmp, path)
+	return atomicfile.Write(path, []byte(text), 0o600, atomicfile.Volatile)
 }

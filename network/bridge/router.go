@@ -39,7 +39,7 @@ func (b *Bridge) forward(cidrs []netip.Prefix) error {
 func (b *Bridge) keepAdvertisements() error {
 	links, err := os.ReadDir(filepath.Join(b.cfg.ProcSys, "net/ipv6/conf"))
 	if errors.Is(err, os.ErrNotExist) {
-		return errors.New("the pod CIDR is IPv6, but this kernel runs without (net.ipv6 is missing); boot without ipv6.disable=1")
+		return errors.New("the pod CIDR is IPv6, but IPv6 is disabled in the kernel (net.ipv6 is missing); boot without ipv6.disable=1")
 	}
 	if err != nil {
 		return fmt.Errorf("list links that take router advertisements: %w", err)
@@ -118,14 +118,15 @@ func (b *Bridge) masquerade(cidrs []netip.Prefix) error {
 			}
 		}
 		if len(rules) == 0 {
-			if err := nft.Remove(family, b.cfg.Name); err != nil {
+			if err := b.egress[family].Remove(); err != nil {
 				return fmt.Errorf("stop masquerading pods' traffic: %w", err)
 			}
 			continue
 		}
-		batch := nft.NewTable(family, b.cfg.Name).Reset()
-		batch.AddChains(nft.Chain{Name: "egress", Hook: &nft.Hook{Type: "nat", Point: "postrouting", Priority: 100}, Rules: rules})
-		if err := batch.Commit(); err != nil {
+		err := b.egress[family].Replace(func(batch *nft.Batch) {
+			batch.AddChains(nft.Chain{Name: "egress", Hook: &nft.Hook{Type: "nat", Point: "postrouting", Priority: 100}, Rules: rules})
+		})
+		if err != nil {
 			return fmt.Errorf("masquerade pods' traffic: %w", err)
 		}
 	}

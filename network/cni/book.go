@@ -12,6 +12,8 @@ import (
 
 	"github.com/containernetworking/cni/libcni"
 	"github.com/containernetworking/cni/pkg/version"
+
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // record is what a sandbox was attached with, and if it was, which addresses it has.
@@ -101,7 +103,7 @@ type book struct{ dir string }
 
 func openBook(dir string) (book, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return book{}, fmt.Errorf("make book of CNI attachments: %w", err)
+		return book{}, fmt.Errorf("create the CNI state directory: %w", err)
 	}
 	return book{dir}, nil
 }
@@ -136,19 +138,15 @@ func (b book) put(id string, r record) error {
 	if err != nil {
 		return fmt.Errorf("encode CNI attachment: %w", err)
 	}
-	temp := b.file(id) + ".new"
-	if err := os.WriteFile(temp, text, 0o600); err != nil {
-		return fmt.Errorf("keep CNI attachment: %w", err)
-	}
-	if err := os.Rename(temp, b.file(id)); err != nil {
-		return fmt.Errorf("keep CNI attachment: %w", err)
+	if err := atomicfile.Write(b.file(id), text, 0o600, atomicfile.Volatile); err != nil {
+		return fmt.Errorf("save CNI attachment: %w", err)
 	}
 	return nil
 }
 
 func (b book) remove(id string) error {
 	if err := os.Remove(b.file(id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forget CNI attachment: %w", err)
+		return fmt.Errorf("delete CNI attachment record: %w", err)
 	}
 	return nil
 }
@@ -156,7 +154,7 @@ func (b book) remove(id string) error {
 func (b book) ids() ([]string, error) {
 	entries, err := os.ReadDir(b.dir)
 	if err != nil {
-		return nil, fmt.Errorf("read book of CNI attachments: %w", err)
+		return nil, fmt.Errorf("read the CNI state directory: %w", err)
 	}
 	var out []string
 	for _, e := range entries {

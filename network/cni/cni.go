@@ -202,7 +202,7 @@ func (n *Network) check(ctx context.Context, r record) error {
 		return nil
 	}
 	if err := n.lib.CheckNetworkList(ctx, list, r.runtime(r.id)); err != nil {
-		n.cfg.Logger.Warn("an attachment is not in order and is made anew", "sandbox", r.id, "err", err)
+		n.cfg.Logger.Warn("CNI check failed; attaching the sandbox again", "sandbox", r.id, "err", err)
 		return err
 	}
 	return nil
@@ -241,7 +241,7 @@ func (n *Network) detach(ctx context.Context, id string, r record, netns string)
 	if err := findPlugins(list, n.cfg.BinDirs); err != nil && (netns == "" || len(r.Addresses) == 0) {
 		// The links have gone with the namespace, or never came: who took the plugins away has not left
 		// much. A sandbox that is connected waits for them to come back.
-		n.cfg.Logger.Warn("a sandbox is taken off its network without the plugins", "sandbox", id, "err", err)
+		n.cfg.Logger.Warn("detaching a sandbox without its CNI plugins", "sandbox", id, "err", err)
 		return n.book.remove(id)
 	}
 	if err := n.lib.DelNetworkList(ctx, list, r.runtime(id)); err != nil {
@@ -331,7 +331,7 @@ func (n *Network) lock(id string) (unlock func()) {
 // addresses of the sandbox's interface, in the order that the plugins give.
 func addresses(result types.Result) ([]netip.Addr, error) {
 	if result == nil {
-		return nil, errors.New("the plugins gave no result")
+		return nil, errors.New("the plugins returned no result")
 	}
 	r, err := types100.NewResultFromResult(result)
 	if err != nil {
@@ -347,7 +347,7 @@ func addresses(result types.Result) ([]netip.Addr, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, errors.New("the plugins gave the sandbox no address")
+		return nil, errors.New("the plugins assigned no address to the sandbox")
 	}
 	return out, nil
 }

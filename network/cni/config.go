@@ -51,7 +51,7 @@ func load(dir string) (*libcni.NetworkConfigList, []error, error) {
 	if len(wrong) > 0 {
 		return nil, wrong, fmt.Errorf("%w is usable in %s: %w", ErrNoConfiguration, dir, errors.Join(wrong...))
 	}
-	return nil, nil, fmt.Errorf("%w in %s yet; whoever provides the pod network puts a .conflist there", ErrNoConfiguration, dir)
+	return nil, nil, fmt.Errorf("%w in %s yet; install a network plugin that writes a .conflist there", ErrNoConfiguration, dir)
 }
 
 // single reads the older form, one plugin a file.
@@ -65,7 +65,7 @@ func single(path string) (*libcni.NetworkConfigList, error) {
 		return nil, err
 	}
 	if conf.Network.Type == "" {
-		return nil, errors.New("has no \"type\"; a list of plugins belongs into a .conflist")
+		return nil, errors.New("has no \"type\"; a list of plugins belongs in a .conflist")
 	}
 	return libcni.ConfListFromConf(conf)
 }
@@ -79,7 +79,7 @@ func checkList(l *libcni.NetworkConfigList) error {
 	}
 	for i, p := range l.Plugins {
 		if strings.ContainsRune(p.Network.Type, filepath.Separator) || p.Network.Type == "" {
-			return fmt.Errorf("plugins[%d].type %q is no name of a program", i, p.Network.Type)
+			return fmt.Errorf("plugins[%d].type %q is not a valid program name", i, p.Network.Type)
 		}
 	}
 	return nil

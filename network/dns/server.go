@@ -10,14 +10,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // Config configures a Server.
@@ -36,16 +41,19 @@ type Config struct {
 type Server struct {
 	zone      zone
 	synced    []cache.InformerSynced
-	upstreams []string
+	upstreams atomic.Pointer[upstreams]
 	log       *slog.Logger
-	pending   chan struct{} // bounds forwarded questions in flight
+	ready     atomic.Bool
+	started   time.Time
+
+	queries, forwards, connections *quota
 }
 
 // ttl of cluster names in seconds: short, as clients cache.
 const ttl = 5
 
-// maxForwards bounds memory and sockets under a flood of outside names.
-const maxForwards = 256
+// startupGrace is how long after New a query waits for the informers instead of failing.
+const startupGrace = 3 * time.Second
 
 // New builds a Server.
 func New(cfg Config) (*Server, error) {
@@ -56,21 +64,35 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("index services for DNS: %w", err)
 	}
-	return &Server{
+	s := &Server{
 		zone:   zone{domain: strings.ToLower(fqdn(cfg.Domain)), view: v},
-		synced: synced, upstreams: cfg.Upstreams, log: cfg.Logger,
-		pending: make(chan struct{}, maxForwards),
-	}, nil
+		synced: synced, started: time.Now(), log: cfg.Logger,
+		queries: newQuota(maxQueries), forwards: newQuota(maxForwards), connections: newQuota(maxConnections),
+	}
+	s.SetUpstreams(cfg.Upstreams)
+	return s, nil
 }
 
 // Ready tells whether the informers have the whole cluster.
 func (s *Server) Ready() bool {
+	if s.ready.Load() {
+		return true
+	}
 	for _, f := range s.synced {
 		if !f() {
 			return false
 		}
 	}
+	s.ready.Store(true)
 	return true
+}
+
+// awaitReady is Ready, except that it waits while the server is starting.
+func (s *Server) awaitReady() bool {
+	for !s.Ready() && time.Since(s.started) < startupGrace {
+		time.Sleep(20 * time.Millisecond)
+	}
+	return s.Ready()
 }
 
 // Listener holds the sockets of one address.
@@ -78,7 +100,7 @@ type Listener struct {
 	server *Server
 	addr   netip.AddrPort
 	udp    *net.UDPConn
-	tcp    *net.TCPListener
+	tcp    net.Listener
 }
 
 // Listen opens UDP and TCP sockets at addr (port 0: a free one). Questions wait in them
@@ -94,7 +116,7 @@ func (s *Server) Listen(addr netip.AddrPort) (*Listener, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for DNS on tcp %s: %w", addr, err), udp.Close())
 	}
-	return &Listener{server: s, addr: addr, udp: udp, tcp: tcp}, nil
+	return &Listener{server: s, addr: addr, udp: udp, tcp: limitListener(tcp, s.connections)}, nil
 }
 
 // Addr is the address listened on.
@@ -102,23 +124,19 @@ func (l *Listener) Addr() netip.AddrPort { return l.addr }
 
 // Serve answers until ctx ends, then closes the sockets.
 func (l *Listener) Serve(ctx context.Context) error {
-	udp := &dns.Server{PacketConn: l.udp, Handler: l.server}
+	udp := &dns.Server{PacketConn: l.udp, Handler: l.server, UDPSize: udpSize}
 	tcp := &dns.Server{Listener: l.tcp, Handler: l.server}
 	errs := make(chan error, 2)
 	go func() { errs <- udp.ActivateAndServe() }()
 	go func() { errs <- tcp.ActivateAndServe() }()
-	running := 2
 	var first error
 	select {
 	case <-ctx.Done():
 	case first = <-errs:
-		running--
 	}
-	// Closing the sockets ends both loops, also one that has not started yet.
+	// Closing the sockets ends both loops, also one that has not started yet. Queries that
+	// wait for an upstream are left to time out.
 	closed := errors.Join(l.udp.Close(), l.tcp.Close())
-	for ; running > 0; running-- {
-		<-errs
-	}
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -127,42 +145,68 @@ func (l *Listener) Serve(ctx context.Context) error {
 
 // ServeDNS implements dns.Handler.
 func (s *Server) ServeDNS(w dns.ResponseWriter, r *dns.Msg) {
-	m := s.respond(r, w.RemoteAddr().Network())
-	if err := w.WriteMsg(m); err != nil {
-		s.log.Debug("write DNS answer", "client", w.RemoteAddr().String(), "err", err)
+	client := clientOf(w.RemoteAddr())
+	if !s.queries.acquire(client) {
+		return
+	}
+	defer s.queries.release(client)
+	err := panics.Call(s.log, "dns", func() error { return w.WriteMsg(s.respond(r, w.RemoteAddr().Network(), client)) })
+	if err != nil { // for example, a name in the answer is too long to encode
+		s.log.Debug("cannot send a DNS answer", "client", client, "err", err)
+		_ = w.WriteMsg(new(dns.Msg).SetRcode(r, dns.RcodeServerFailure))
 	}
 }
 
-func (s *Server) respond(r *dns.Msg, network string) *dns.Msg {
+func (s *Server) respond(r *dns.Msg, network string, client netip.Addr) *dns.Msg {
 	m := new(dns.Msg)
 	if len(r.Question) != 1 || r.Opcode != dns.OpcodeQuery {
 		return m.SetRcode(r, dns.RcodeNotImplemented)
 	}
 	q := r.Question[0]
 	name := strings.ToLower(q.Name)
-	switch {
-	case s.zone.contains(name):
+	switch inZone := s.zone.contains(name); {
+	case (inZone || q.Qtype == dns.TypePTR) && !s.awaitReady():
+		// Clients would believe and cache an NXDOMAIN, or a partial list of endpoints.
+		m.SetRcode(r, dns.RcodeServerFailure)
+	case inZone:
 		s.local(m, r, q, s.zone.resolve(name, ask(q.Qtype)))
+		s.followAlias(m, q, client)
 	case q.Qtype == dns.TypePTR && s.pointer(m, r, q, name):
 	default:
-		return s.forward(r, network)
+		m = s.forward(r, client)
 	}
 	size := dns.MinMsgSize
 	if opt := r.IsEdns0(); opt != nil {
-		size = int(opt.UDPSize())
-		m.SetEdns0(opt.UDPSize(), false)
+		size = min(int(opt.UDPSize()), dns.DefaultMsgSize)
+		m.SetEdns0(udpSize, opt.Do())
 	}
 	if network == "tcp" {
 		size = dns.MaxMsgSize
 	}
+	shuffle(m.Answer)
 	m.Truncate(size)
 	return m
+}
+
+// shuffle reorders each run of addresses, because most clients use the first one.
+func shuffle(records []dns.RR) {
+	for len(records) > 0 {
+		kind := records[0].Header().Rrtype
+		n := slices.IndexFunc(records, func(rr dns.RR) bool { return rr.Header().Rrtype != kind })
+		if n < 0 {
+			n = len(records)
+		}
+		if kind == dns.TypeA || kind == dns.TypeAAAA {
+			rand.Shuffle(n, func(i, j int) { records[i], records[j] = records[j], records[i] })
+		}
+		records = records[n:]
+	}
 }
 
 func (s *Server) local(m, r *dns.Msg, q dns.Question, a answer) {
 	m.SetReply(r)
 	m.Authoritative, m.RecursionAvailable = true, true
-	for _, rec := range a.records {
+	for _, rec := range a.records[:min(len(a.records), maxRecords)] {
 		s.add(m, q, rec)
 	}
 	if len(m.Answer) > 0 {
@@ -201,7 +245,7 @@ func (s *Server) add(m *dns.Msg, q dns.Question, rec record) {
 		m.Answer = append(m.Answer, addr(q.Name, rec.ip))
 	case rec.srv != nil:
 		m.Answer = append(m.Answer, &dns.SRV{Hdr: hdr(q.Name, dns.TypeSRV), Port: rec.srv.port, Target: rec.srv.target, Priority: 0, Weight: 100})
-		for _, ip := range rec.srv.ip {
+		for _, ip := range rec.srv.ip[:min(len(rec.srv.ip), maxRecords-len(m.Extra))] {
 			m.Extra = append(m.Extra, addr(rec.srv.target, ip))
 		}
 	case rec.text != "":
@@ -209,14 +253,22 @@ func (s *Server) add(m *dns.Msg, q dns.Question, rec record) {
 	case q.Qtype == dns.TypePTR:
 		m.Answer = append(m.Answer, &dns.PTR{Hdr: hdr(q.Name, dns.TypePTR), Ptr: rec.target})
 	default:
-		s.addAlias(m, q, rec.target, hdr(q.Name, dns.TypeCNAME))
+		m.Answer = append(m.Answer, &dns.CNAME{Hdr: hdr(q.Name, dns.TypeCNAME), Target: rec.target})
 	}
 }
 
-// addAlias answers with a CNAME and, where it can be had, what the target holds.
-func (s *Server) addAlias(m *dns.Msg, q dns.Question, target string, h dns.RR_Header) {
-	m.Answer = append(m.Answer, &dns.CNAME{Hdr: h, Target: target})
-	if q.Qtype == dns.TypeCNAME {
+// followAlias adds to an answer that is a CNAME what its target holds, where that can be had.
+func (s *Server) followAlias(m *dns.Msg, q dns.Question, client netip.Addr) {
+	if len(m.Answer) != 1 || q.Qtype == dns.TypeCNAME {
+		return
+	}
+	alias, ok := m.Answer[0].(*dns.CNAME)
+	if !ok {
+		return
+	}
+	target := alias.Target
+	if _, valid := dns.IsDomainName(target); !valid {
+		m.Answer, m.Rcode = nil, dns.RcodeServerFailure
 		return
 	}
 	follow := new(dns.Msg).SetQuestion(target, q.Qtype)
@@ -230,7 +282,7 @@ func (s *Server) addAlias(m *dns.Msg, q dns.Question, target string, h dns.RR_He
 		}
 		return
 	}
-	if got = s.forward(follow, "udp"); got.Rcode == dns.RcodeSuccess {
+	if got = s.forward(follow, client); got.Rcode == dns.RcodeSuccess {
 		m.Answer = append(m.Answer, got.Answer...)
 	}
 }
@@ -241,26 +293,6 @@ func (s *Server) soa() dns.RR {
 		Ns:  "ns.dns." + s.zone.domain, Mbox: "hostmaster." + s.zone.domain,
 		Serial: 1, Refresh: 7200, Retry: 1800, Expire: 86400, Minttl: ttl,
 	}
-}
-
-const forwardTimeout = 2 * time.Second
-
-func (s *Server) forward(r *dns.Msg, network string) *dns.Msg {
-	select {
-	case s.pending <- struct{}{}:
-		defer func() { <-s.pending }()
-	default:
-		return new(dns.Msg).SetRcode(r, dns.RcodeServerFailure)
-	}
-	c := &dns.Client{Net: network, Timeout: forwardTimeout}
-	for _, up := range s.upstreams {
-		resp, _, err := c.Exchange(r, up)
-		if err == nil {
-			return resp
-		}
-		s.log.Debug("forward DNS question", "upstream", up, "name", r.Question[0].Name, "err", err)
-	}
-	return new(dns.Msg).SetRcode(r, dns.RcodeServerFailure)
 }
 
 func ask(t uint16) question {

@@ -148,11 +148,13 @@ func FuzzRespond(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+	fac.Start(f.Context().Done())
+	fac.WaitForCacheSync(f.Context().Done())
 	f.Add("web.default.svc.cluster.local.", uint16(1))
 	f.Add("1.0.0.0.ip6.arpa.", uint16(12))
 	f.Fuzz(func(t *testing.T, name string, qtype uint16) {
 		r := new(dns.Msg).SetQuestion(name, qtype)
-		if _, err := s.respond(r, "udp").Pack(); err != nil {
+		if _, err := s.respond(r, "udp", netip.Addr{}).Pack(); err != nil {
 			if _, bad := r.Pack(); bad == nil {
 				t.Errorf("answer to %q cannot be packed: %v", name, err)
 			}

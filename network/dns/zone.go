@@ -152,6 +152,9 @@ type endpointRef struct {
 func (z zone) endpoints(svc *corev1.Service) []endpointRef {
 	var refs []endpointRef
 	for _, s := range z.view.Slices(svc.Namespace, svc.Name) {
+		if s.AddressType == discoveryv1.AddressTypeFQDN {
+			continue
+		}
 		for i := range s.Endpoints {
 			e := &s.Endpoints[i]
 			if e.Conditions.Ready != nil && !*e.Conditions.Ready && !svc.Spec.PublishNotReadyAddresses {
@@ -172,18 +175,26 @@ func endpointName(e *discoveryv1.Endpoint, ip netip.Addr) string {
 	if e.Hostname != nil && *e.Hostname != "" {
 		return *e.Hostname
 	}
-	return strings.NewReplacer(".", "-", ":", "-").Replace(ip.String())
+	return dashes.Replace(ip.String())
 }
+
+var dashes = strings.NewReplacer(".", "-", ":", "-")
 
 func (z zone) headless(svc *corev1.Service, base string, q question) answer {
 	a := answer{}
 	for _, e := range z.endpoints(svc) {
 		a.exists = true
+		if len(a.records) >= maxRecords {
+			break
+		}
 		if q != askSRV {
 			a.records = append(a.records, pick(e.ips, q)...)
 			continue
 		}
 		for _, p := range e.ports {
+			if len(a.records) >= maxRecords {
+				return a
+			}
 			if p.Port != nil {
 				a.records = append(a.records, record{srv: &srv{port: uint16(*p.Port), target: e.host + "." + base, ip: e.ips}})
 			}

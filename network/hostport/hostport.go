@@ -20,6 +20,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/host/netlink"
 	"github.com/skiff-k8s/skiff/host/nft"
+	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
 // Protocol numbers that mappings may have.
@@ -60,6 +61,8 @@ type Ports struct {
 	book book
 	// current tells whether the kernel has what the book says.
 	current bool
+	// used is whether each family has a table.
+	used [2]bool
 }
 
 // New takes up the book of an earlier process. It touches no rules before the first
@@ -105,6 +108,7 @@ func (p *Ports) Set(id string, addrs []netip.Addr, mappings []Mapping) error {
 	}
 	p.book[id] = e
 	if err := p.program(); err != nil {
+		p.book[id] = old // so that other sandboxes' mappings can still be programmed
 		return fmt.Errorf("map host ports of sandbox %s: %w", id, err)
 	}
 	return p.forgetFlows(e)
@@ -121,15 +125,49 @@ func (p *Ports) Remove(id string) error {
 	delete(p.book, id)
 	if err := p.program(); err != nil {
 		p.book[id] = e
-		return fmt.Errorf("take back host ports of sandbox %s: %w", id, err)
+		return fmt.Errorf("remove host ports of sandbox %s: %w", id, err)
 	}
 	if err := p.forgetFlows(e); err != nil {
 		return err
 	}
 	if err := os.Remove(p.file(id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forget host ports of sandbox %s: %w", id, err)
+		return fmt.Errorf("delete the host port record of sandbox %s: %w", id, err)
 	}
 	return nil
+}
+
+// Repair restores rules that another program removed, and reports whether it had to. It is cheap
+// enough to call every second.
+func (p *Ports) Repair() (repaired bool, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.book) == 0 {
+		return false, nil
+	}
+	if !p.current {
+		return false, p.program()
+	}
+	for i, t := range p.tables {
+		if p.used[i] && !repaired {
+			if repaired, err = t.Drifted(); err != nil {
+				return false, err
+			}
+		}
+	}
+	if !repaired {
+		if p.used[nft.IPv4] {
+			err = p.allowLocalhost()
+		}
+		return false, err
+	}
+	if err := p.program(); err != nil {
+		return false, err
+	}
+	var all entry // UDP flows that began without the rules are not translated
+	for _, e := range p.book {
+		all.Mappings = append(all.Mappings, e.Mappings...)
+	}
+	return true, p.forgetFlows(all)
 }
 
 // forgetFlows lets clients of UDP, whose flows never end by themselves while they talk,
@@ -153,7 +191,9 @@ func (p *Ports) forgetFlows(e entry) error {
 func (p *Ports) program() error {
 	p.current = false
 	for i, f := range families {
-		if err := p.programFamily(p.tables[i], p.book.contents(f == nft.IPv6)); err != nil {
+		c := p.book.contents(f == nft.IPv6)
+		p.used[i] = !c.empty()
+		if err := p.programFamily(p.tables[i], c); err != nil {
 			return err
 		}
 	}
@@ -207,7 +247,7 @@ func (p *Ports) file(id string) string { return filepath.Join(p.cfg.bookDir(), i
 func (p *Ports) load() error {
 	files, err := os.ReadDir(p.cfg.bookDir())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read book of host ports: %w", err)
+		return fmt.Errorf("read the host port state directory: %w", err)
 	}
 	for _, f := range files {
 		id, ok := strings.CutSuffix(f.Name(), ".json")
@@ -217,6 +257,10 @@ func (p *Ports) load() error {
 		text, err := os.ReadFile(p.file(id))
 		if err != nil {
 			return fmt.Errorf("read host ports of sandbox %s: %w", id, err)
+		}
+		if len(text) == 0 { // after a power failure, which also stopped the sandbox
+			p.book[id] = entry{}
+			continue
 		}
 		var e entry
 		if err := json.Unmarshal(text, &e); err != nil {
@@ -233,14 +277,10 @@ func (p *Ports) keep(id string, e entry) error {
 		return fmt.Errorf("encode host ports of sandbox %s: %w", id, err)
 	}
 	if err := os.MkdirAll(p.cfg.bookDir(), 0o700); err != nil {
-		return fmt.Errorf("make book of host ports: %w", err)
+		return fmt.Errorf("create the host port state directory: %w", err)
 	}
-	temp := p.file(id) + ".new"
-	if err := os.WriteFile(temp, text, 0o600); err != nil {
-		return fmt.Errorf("keep host ports of sandbox %s: %w", id, err)
-	}
-	if err := os.Rename(temp, p.file(id)); err != nil {
-		return fmt.Errorf("keep host ports of sandbox %s: %w", id, err)
+	if err := atomicfile.Write(p.file(id), text, 0o600, atomicfile.Volatile); err != nil {
+		return fmt.Errorf("save host ports of sandbox %s: %w", id, err)
 	}
 	return nil
 }

@@ -3,13 +3,18 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	apitypes "k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // rules are a NetworkPolicy, read. Never changed.
@@ -19,6 +24,14 @@ type rules struct {
 	// isolates says for which directions the selected pods are isolated.
 	isolates [directions]bool
 	allow    [directions][]rule
+
+	uid apitypes.UID
+	// unreadable says why parts of the policy were left out.
+	unreadable error
+	// cost, groups and usesOwnPorts (it has ingress ports by name) are set by measure.
+	cost         int
+	groups       []*group
+	usesOwnPorts bool
 }
 
 // direction of traffic, as the pod sees it.
@@ -72,7 +85,7 @@ func all() selection { return selection{"*/*", "", labels.Everything(), labels.E
 // read takes up a NetworkPolicy. What it can't read allows nothing, so that what a later version of the API
 // says restricts too much rather than too little; the error tells of it.
 func read(p *networkingv1.NetworkPolicy) (*rules, error) {
-	r := &rules{name: name{p.Namespace, p.Name}}
+	r := &rules{name: name{p.Namespace, p.Name}, uid: p.UID}
 	var errs []error
 	var err error
 	if r.pods, err = metav1.LabelSelectorAsSelector(&p.Spec.PodSelector); err != nil {
@@ -98,13 +111,32 @@ func read(p *networkingv1.NetworkPolicy) (*rules, error) {
 			add(egress, i, out.To, out.Ports)
 		}
 	}
-	return r, errors.Join(errs...)
+	r.measure()
+	r.unreadable = errors.Join(errs[:min(len(errs), 3)]...)
+	return r, r.unreadable
+}
+
+// readSafely is read for any object: a policy whose rules cause a panic still isolates its pods.
+func readSafely(p *networkingv1.NetworkPolicy, log *slog.Logger) (r *rules, err error) {
+	err = panics.Call(log, component, func() (err error) {
+		r, err = read(p)
+		return err
+	})
+	if panics.Is(err) {
+		bare := *p
+		bare.Spec.Ingress, bare.Spec.Egress = nil, nil
+		if r, _ = read(&bare); r != nil {
+			r.unreadable = err
+		}
+	}
+	return r, err
 }
 
 func readRule(namespace string, peers []networkingv1.NetworkPolicyPeer, at []networkingv1.NetworkPolicyPort) (rule, error) {
 	r := rule{anyone: len(peers) == 0, everywhere: len(at) == 0}
 	var errs []error
 	var spans []span
+	seen := map[string]bool{}
 	for i := range peers {
 		if b := peers[i].IPBlock; b != nil {
 			s, err := readBlock(b)
@@ -116,7 +148,8 @@ func readRule(namespace string, peers []networkingv1.NetworkPolicyPeer, at []net
 			errs = append(errs, err)
 			continue
 		}
-		if !slices.ContainsFunc(r.pods, func(o selection) bool { return o.key == s.key }) {
+		if !seen[s.key] {
+			seen[s.key] = true
 			r.pods = append(r.pods, s)
 		}
 	}
@@ -186,7 +219,8 @@ func keyOf(s labels.Selector) string {
 	if s.Empty() {
 		return "*"
 	}
-	return s.String()
+	// A slash separates the two selectors in a key, and label names may contain one.
+	return shortKey(strings.ReplaceAll(s.String(), "/", "%"))
 }
 
 func (r *rule) readPort(p *networkingv1.NetworkPolicyPort) error {

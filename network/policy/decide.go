@@ -98,7 +98,7 @@ func newProfile(d direction, lines []line) *profile {
 		}
 	}
 	slices.Sort(order)
-	p := &profile{key: [...]string{"in", "out"}[d] + strings.Join(order, "\n")}
+	p := &profile{key: [...]string{"in", "out"}[d] + shortKey(strings.Join(order, "\n"))}
 	for _, k := range order {
 		p.lines = append(p.lines, keys[k])
 	}
@@ -108,11 +108,11 @@ func newProfile(d direction, lines []line) *profile {
 // lines of a rule as it is for one pod.
 func (r *rule) lines(d direction, p *pod) (out []line) {
 	var numbers *ports
-	spans := r.ports
+	spans := slices.Clip(r.ports)
 	if d == ingress { // names mean what they mean at this pod
 		for _, n := range r.named {
 			for _, port := range p.named(n.name, n.protocol) {
-				spans = append(spans[:len(spans):len(spans)], portSpan{n.protocol, port, port})
+				spans = append(spans, portSpan{n.protocol, port, port})
 			}
 		}
 	}

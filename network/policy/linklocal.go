@@ -44,7 +44,7 @@ func (l *linkLocal) keepApart(apart bool) error {
 		}
 		b.AddChains(nft.Chain{Name: "link-local", Hook: &nft.Hook{Type: "filter", Point: "forward", Priority: 0}, Rules: rules})
 		if err := b.Commit(); err != nil {
-			return fmt.Errorf("keep pods from each other's link-local addresses: %w", err)
+			return fmt.Errorf("block link-local traffic between pods: %w", err)
 		}
 	}
 	return nil

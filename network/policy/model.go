@@ -98,7 +98,7 @@ func podOf(p *corev1.Pod) *pod {
 	}
 	for _, ip := range p.Status.PodIPs {
 		if a, err := netip.ParseAddr(ip.IP); err == nil {
-			out.addrs = append(out.addrs, a.Unmap())
+			out.addrs = append(out.addrs, a.Unmap().WithZone(""))
 		}
 	}
 	if a, err := netip.ParseAddr(p.Status.PodIP); err == nil && len(out.addrs) == 0 {

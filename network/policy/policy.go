@@ -28,9 +28,12 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
 
 	"github.com/skiff-k8s/skiff/host/nft"
+	"github.com/skiff-k8s/skiff/internal/panics"
+	"github.com/skiff-k8s/skiff/internal/repair"
 )
 
 // Config configures an Enforcer.
@@ -46,7 +49,12 @@ type Config struct {
 	// Clock; nil: the real one.
 	Clock  clock.Clock
 	Logger *slog.Logger
+	// Recorder, if set, gets a warning for each policy that cannot be programmed.
+	Recorder record.EventRecorder
 }
+
+// component labels recovered panics.
+const component = "network policy"
 
 // Enforcer keeps the kernel's tables equal to the API's policies.
 type Enforcer struct {
@@ -54,6 +62,8 @@ type Enforcer struct {
 	tables []*table
 	near   *linkLocal
 	kick   chan struct{}
+	// stateDir: see Resume.
+	stateDir string
 
 	// forbidden: the API server lets this node read no policies, as others' that knows nothing of ours.
 	forbidden atomic.Bool
@@ -69,8 +79,13 @@ type Enforcer struct {
 	waiting []waiter
 
 	// The loop's own.
-	dir   *directory
-	local map[name]*pod // as the API has them
+	dir      *directory
+	local    map[name]*pod    // as the API has them
+	plans    map[string]*plan // by namespace
+	rejected map[*rules]rejection
+	reported map[*rules]error
+	// inherited are the previous run's tables, until this one programs its own.
+	inherited []*nft.Snapshot
 }
 
 // sandbox is what the runtime has told of one.
@@ -106,7 +121,7 @@ func New(cfg Config) (*Enforcer, error) {
 	}
 	e := &Enforcer{
 		cfg: cfg, near: newLinkLocal(cfg.Table, cfg.Ports), kick: make(chan struct{}, 1), book: map[string]sandbox{},
-		dir: newDirectory(), local: map[name]*pod{},
+		dir: newDirectory(), local: map[name]*pod{}, rejected: map[*rules]rejection{},
 	}
 	for _, v6 := range []bool{false, true} {
 		if slices.ContainsFunc(cfg.PodCIDRs, func(p netip.Prefix) bool { return p.Addr().Is6() == v6 }) {
@@ -118,9 +133,9 @@ func New(cfg Config) (*Enforcer, error) {
 		if !ok {
 			return name{}, nil
 		}
-		r, err := read(p)
+		r, err := readSafely(p, cfg.Logger)
 		if err != nil {
-			cfg.Logger.Error("read a network policy; what is not understood allows nothing", "err", err)
+			cfg.Logger.Error("invalid parts of a NetworkPolicy allow no traffic", "err", err)
 		}
 		return name{p.Namespace, p.Name}, r
 	}, func(*rules, *rules) bool { return false }, e.wake)
@@ -165,6 +180,9 @@ func Remove(table string) error {
 // pod is allowed is programmed, or all of its traffic dropped until it is. Where no policy can concern the
 // pod it returns at once.
 func (e *Enforcer) Admit(ctx context.Context, id, namespace, podName, uid string, addrs []netip.Addr) error {
+	if err := e.saveSandbox(id, savedSandbox{namespace, podName, uid, addrs}); err != nil {
+		return err
+	}
 	if e.tell(id, sandbox{name{namespace, podName}, uid, addrs}); !e.concerned(namespace) {
 		return nil
 	}
@@ -178,7 +196,7 @@ func (e *Enforcer) Admit(ctx context.Context, id, namespace, podName, uid string
 		if !e.concerned(namespace) {
 			return nil
 		}
-		return fmt.Errorf("network policies of pod %s/%s are not known or not programmed after %s; is the API server there? (see the node's log)", namespace, podName, patience)
+		return fmt.Errorf("network policies of pod %s/%s are not known or not programmed after %s; check that the API server is reachable, and see the node's log", namespace, podName, patience)
 	case <-ctx.Done():
 		return fmt.Errorf("wait for network policies of pod %s/%s: %w", namespace, podName, context.Cause(ctx))
 	}
@@ -192,6 +210,7 @@ func (e *Enforcer) Forget(id string) {
 	e.moved = e.moved || ok
 	e.mu.Unlock()
 	if ok {
+		e.deleteSandbox(id)
 		e.wake()
 	}
 }
@@ -254,6 +273,8 @@ func (e *Enforcer) Run(ctx context.Context) error {
 			stop()
 		}
 	}()
+	e.inherit()
+	check, due := repair.Check{Name: "NetworkPolicy rules", Repair: e.repair, Logger: e.cfg.Logger}, repair.Next()
 	var retry, idle <-chan time.Time
 	for {
 		select {
@@ -261,6 +282,10 @@ func (e *Enforcer) Run(ctx context.Context) error {
 			return nil
 		case <-e.kick:
 		case <-retry:
+		case <-due:
+			check.Once()
+			due = repair.Next()
+			continue
 		case <-idle:
 			idle = nil
 			if e.policies.len() == 0 && stop != nil {
@@ -282,9 +307,14 @@ func (e *Enforcer) Run(ctx context.Context) error {
 				stop = e.watchAll(ctx)
 			}
 		}
-		if err := e.sync(); err != nil {
-			e.cfg.Logger.Error("program network policies", "err", err)
+		if err := panics.Call(e.cfg.Logger, component, e.sync); err != nil {
+			if panics.Is(err) {
+				e.resetState()
+			}
+			e.cfg.Logger.Error("cannot program NetworkPolicies; retrying", "err", err)
 			retry = e.cfg.Clock.After(retryAfter)
+		} else if len(e.rejected) > 0 {
+			retry = e.cfg.Clock.After(rejectedFor)
 		}
 	}
 }
@@ -310,30 +340,43 @@ func (e *Enforcer) sync() error {
 	case some:
 		return nil // what an earlier process programmed is in force
 	}
-	want := newDecision()
-	if len(e.dir.policies) > 0 {
-		want = e.decide()
+	e.inherited = nil
+	e.expireRejections()
+	want, err := e.program()
+	if err != nil && e.rejectFailing() {
+		want, err = e.program()
 	}
-	e.dir.follow(want.profiles())
-	var errs []error
-	for _, t := range e.tables {
-		errs = append(errs, t.apply(want, e.dir.groups))
-	}
-	if err := errors.Join(errs...); err != nil {
-		for _, t := range e.tables {
-			t.held = nil
-		}
+	if err != nil {
 		return err
 	}
+	e.report()
 	for _, g := range e.dir.groups {
 		clear(g.changed)
 	}
 	if err := e.near.keepApart(len(want[ingress])+len(want[egress]) > 0); err != nil {
 		// There are kernels without tables for bridges. All else is in force.
-		e.cfg.Logger.Warn("pods of one node may reach each other's link-local addresses, whatever network policies say", "err", err)
+		e.cfg.Logger.Warn("pods of one node may reach each other's link-local addresses, regardless of NetworkPolicies", "err", err)
 	}
 	e.answer(question)
 	return nil
+}
+
+// program decides and applies. After an error the tables are rebuilt.
+func (e *Enforcer) program() (want decision, err error) {
+	err = panics.Call(e.cfg.Logger, component, func() (err error) {
+		want = e.decide()
+		e.dir.follow(want.profiles())
+		for _, t := range e.tables {
+			err = errors.Join(err, t.apply(want, e.dir.groups))
+		}
+		return err
+	})
+	if err != nil {
+		for _, t := range e.tables {
+			t.held = nil
+		}
+	}
+	return want, err
 }
 
 // takeUp what pods and namespaces have become.
@@ -393,33 +436,18 @@ func (e *Enforcer) placed(p *pod) *pod {
 // decide for the pods of this node.
 func (e *Enforcer) decide() decision {
 	want := newDecision()
-	policies := map[string][]*rules{}
-	of := func(ns string) []*rules {
-		if _, ok := policies[ns]; !ok {
-			policies[ns] = e.dir.policiesOf(ns)
-		}
-		return policies[ns]
-	}
-	put := func(addrs []netip.Addr, profiles [directions]*profile) {
-		for d, p := range profiles {
-			for _, a := range addrs {
-				if p != nil {
-					want[d][a] = p
-				}
-			}
-		}
-	}
-	for n := range e.local {
-		if p := e.dir.pods[n.namespace][n.name]; p != nil && len(of(n.namespace)) > 0 {
-			put(p.addrs, decide(p, of(n.namespace)))
+	e.updatePlans()
+	for _, plan := range e.plans {
+		for _, p := range plan.pods {
+			want.put(p.addrs, plan.profiles[p])
 		}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, s := range e.book {
 		p := e.local[s.name]
-		if (p == nil || p.uid != s.uid) && len(of(s.namespace)) > 0 {
-			put(s.addrs, closed())
+		if (p == nil || p.uid != s.uid) && len(e.dir.policies[s.namespace]) > 0 {
+			want.put(s.addrs, closed())
 		}
 	}
 	return want
@@ -448,7 +476,7 @@ func (e *Enforcer) answered(err error) {
 		return
 	}
 	if !e.forbidden.Swap(true) {
-		e.cfg.Logger.Error("network policies are not enforced: grant nodes what ClusterRole skiff:node-network-policy says, or use --network-policy=false", "err", err)
+		e.cfg.Logger.Error("network policies are not enforced: bind ClusterRole skiff:node-network-policy to the nodes, or use --network-policy=false", "err", err)
 	}
 }
 

@@ -57,21 +57,35 @@ func named(kind, key string) string {
 	return kind + "-" + hex.EncodeToString(sum[:8])
 }
 
+// shortKey replaces a long key by its digest: keys are repeated in every line that uses them.
+func shortKey(key string) string {
+	if len(key) <= 2*sha256.Size {
+		return key
+	}
+	sum := sha256.Sum256([]byte(key))
+	return "#" + hex.EncodeToString(sum[:])
+}
+
 func (p *profile) chainName(d direction) string { return named(mapOf[d], p.key) }
 func (g *group) setName() string                { return named("pods", g.key) }
 func (b *blocks) setName() string               { return named("blocks", b.key) }
 func (p *ports) setName() string                { return named("ports", p.key) }
 
 // chain of a profile. Lines that no address of the family can meet are left out.
+// A single range is compared in the rule, which is much cheaper than a set.
 func (p *profile) chain(d direction, v6 bool) nft.Chain {
 	c := nft.Chain{Name: p.chainName(d)}
 	for _, l := range p.lines {
 		var r nft.Rule
 		if l.blocks != nil {
-			if len(l.blocks.of(v6)) == 0 {
+			switch spans := l.blocks.of(v6); len(spans) {
+			case 0:
 				continue
+			case 1:
+				r = append(r, nft.InRange{Field: far[d], From: nft.Addr(spans[0].from), To: nft.Addr(spans[0].to)})
+			default:
+				r = append(r, nft.InSet{Key: []nft.Field{far[d], nft.Proto}, Set: l.blocks.setName()})
 			}
-			r = append(r, nft.InSet{Key: []nft.Field{far[d], nft.Proto}, Set: l.blocks.setName()})
 		}
 		if l.peers != nil {
 			key := []nft.Field{far[d]}
@@ -80,7 +94,10 @@ func (p *profile) chain(d direction, v6 bool) nft.Chain {
 			}
 			r = append(r, nft.InSet{Key: key, Set: l.peers.setName()})
 		}
-		if l.ports != nil {
+		if l.ports != nil && len(l.ports.spans) == 1 {
+			s := l.ports.spans[0]
+			r = append(r, nft.Is(nft.Proto, nft.Protocol(s.protocol)), nft.InRange{Field: nft.Dport, From: nft.Port(s.from), To: nft.Port(s.to)})
+		} else if l.ports != nil {
 			r = append(r, nft.InSet{Key: at, Set: l.ports.setName()})
 		}
 		c.Rules = append(c.Rules, append(r, nft.Accept{}))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 )
@@ -22,29 +23,24 @@ func spanOf(p netip.Prefix) span {
 }
 
 // without cuts prefixes out of a block.
-func without(block netip.Prefix, except []netip.Prefix) []span {
-	left := []span{spanOf(block)}
+func without(block netip.Prefix, except []netip.Prefix) (left []span) {
+	var cuts []span
 	for _, e := range except {
-		if e.Addr().Is6() != block.Addr().Is6() {
-			continue
+		if e.Overlaps(block) {
+			cuts = append(cuts, spanOf(e))
 		}
-		cut := spanOf(e)
-		var next []span
-		for _, s := range left {
-			if cut.to.Less(s.from) || s.to.Less(cut.from) {
-				next = append(next, s)
-				continue
-			}
-			if s.from.Less(cut.from) {
-				next = append(next, span{s.from, cut.from.Prev()})
-			}
-			if cut.to.Less(s.to) {
-				next = append(next, span{cut.to.Next(), s.to})
-			}
-		}
-		left = next
 	}
-	return left
+	rest := spanOf(block)
+	for _, cut := range union(cuts) {
+		if rest.from.Less(cut.from) {
+			left = append(left, span{rest.from, cut.from.Prev()})
+		}
+		if !cut.to.Less(rest.to) {
+			return left
+		}
+		rest.from = cut.to.Next()
+	}
+	return append(left, rest)
 }
 
 // union sorts spans, IPv4 first, and joins those that touch.
@@ -77,18 +73,17 @@ func blocksOf(all []span) *blocks {
 	for _, s := range b.spans {
 		key.WriteString(s.from.String() + "-" + s.to.String() + ",")
 	}
-	b.key = key.String()
+	b.key = shortKey(key.String())
 	return b
 }
 
 // of one family.
-func (b *blocks) of(v6 bool) (out []span) {
-	for _, s := range b.spans {
-		if s.from.Is6() == v6 {
-			out = append(out, s)
-		}
+func (b *blocks) of(v6 bool) []span {
+	first6 := sort.Search(len(b.spans), func(i int) bool { return b.spans[i].from.Is6() })
+	if v6 {
+		return b.spans[first6:]
 	}
-	return out
+	return b.spans[:first6]
 }
 
 func (b *blocks) contains(a netip.Addr) bool {
@@ -126,7 +121,7 @@ func portsOf(all []portSpan) *ports {
 	for _, s := range p.spans {
 		key.WriteString(strconv.Itoa(int(s.protocol)) + ":" + strconv.Itoa(int(s.from)) + "-" + strconv.Itoa(int(s.to)) + ",")
 	}
-	p.key = key.String()
+	p.key = shortKey(key.String())
 	return p
 }
 

@@ -18,6 +18,17 @@ func newDecision() (d decision) {
 	return d
 }
 
+// put isolates addresses in the directions that have a profile.
+func (d decision) put(addrs []netip.Addr, profiles [directions]*profile) {
+	for dir, p := range profiles {
+		for _, a := range addrs {
+			if p != nil {
+				d[dir][a] = p
+			}
+		}
+	}
+}
+
 // profiles by their keys, which differ between directions.
 func (d decision) profiles() map[string]*profile {
 	out := map[string]*profile{}
@@ -88,8 +99,14 @@ func (t *table) apply(want decision, groups map[string]*members) error {
 		if err == nil {
 			return nil
 		}
-		t.log.Warn("change network policies in place; starting the table anew", "err", err)
+		t.log.Warn("cannot update NetworkPolicy rules; rebuilding the table", "err", err)
 	}
+	b, h := t.reset()
+	return t.commit(b, h, want, groups)
+}
+
+// reset starts a batch that replaces the table by one without pods.
+func (t *table) reset() (*nft.Batch, *holdings) {
 	b, h := t.nft.Reset(), &holdings{selves: map[netip.Addr]bool{}, chains: map[string]bool{}, sets: map[string]bool{}}
 	for d := range directions {
 		h.pods[d] = map[netip.Addr]string{}
@@ -98,12 +115,24 @@ func (t *table) apply(want decision, groups map[string]*members) error {
 		b.AddSet(s)
 	}
 	b.AddChains(baseChains()...)
-	return t.commit(b, h, want, groups)
+	return b, h
 }
 
 // commit a batch that brings what is held to what is wanted. After an error nothing is known to be held.
 func (t *table) commit(b *nft.Batch, h *holdings, want decision, groups map[string]*members) error {
 	t.held = nil
+	if err := t.fill(b, h, want, groups); err != nil {
+		return err
+	}
+	if err := b.Commit(); err != nil {
+		return err
+	}
+	t.held = h
+	return nil
+}
+
+// fill adds the difference between h and want to the batch, and updates h.
+func (t *table) fill(b *nft.Batch, h *holdings, want decision, groups map[string]*members) error {
 	c := change{Batch: b, table: t, holdings: h, groups: groups, sets: map[string]bool{}, chains: map[string]bool{}}
 	for d := range directions {
 		for addr, p := range want[d] {
@@ -113,11 +142,7 @@ func (t *table) commit(b *nft.Batch, h *holdings, want decision, groups map[stri
 		}
 	}
 	c.forget(want)
-	if err := b.Commit(); err != nil {
-		return err
-	}
 	h.chains, h.sets = c.chains, c.sets
-	t.held = h
 	return nil
 }
 
@@ -164,11 +189,11 @@ func self(a netip.Addr) nft.Element { return nft.Element{Key: nft.Key(nft.Addr(a
 
 // parts of a line are made where they are missing; groups follow their pods.
 func (c *change) parts(l line) error {
-	if l.blocks != nil && len(l.blocks.of(c.v6)) > 0 && c.fresh(l.blocks.setName()) {
+	if l.blocks != nil && len(l.blocks.of(c.v6)) > 1 && c.fresh(l.blocks.setName()) {
 		c.AddSet(l.blocks.set())
 		c.AddElements(l.blocks.setName(), l.blocks.elements(c.v6))
 	}
-	if l.ports != nil && c.fresh(l.ports.setName()) {
+	if l.ports != nil && len(l.ports.spans) > 1 && c.fresh(l.ports.setName()) {
 		c.AddSet(l.ports.set())
 		c.AddElements(l.ports.setName(), l.ports.elements())
 	}
@@ -178,7 +203,7 @@ func (c *change) parts(l line) error {
 	set := l.peers.setName()
 	m := c.groups[l.peers.key]
 	if m == nil {
-		return errors.New("a group is not followed: " + l.peers.key)
+		return errors.New("no members are tracked for peer selector: " + l.peers.key)
 	}
 	seen := c.sets[set]
 	if c.fresh(set) {

@@ -7,6 +7,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
 // feed keeps what is read of the objects of one kind, and which have changed since they were asked for. It
@@ -23,12 +25,23 @@ type feed[T any] struct {
 }
 
 func newFeed[T any](read func(runtime.Object) (name, *T), same func(a, b *T) bool, kick func()) *feed[T] {
-	return &feed[T]{read: read, same: same, kick: kick, items: map[name]*T{}, dirty: map[name]bool{}}
+	contained := func(o runtime.Object) (n name, v *T) {
+		_ = panics.Call(nil, component, func() error { // logged; the object is ignored
+			n, v = read(o)
+			return nil
+		})
+		return n, v
+	}
+	return &feed[T]{read: contained, same: same, kick: kick, items: map[name]*T{}, dirty: map[name]bool{}}
 }
 
-// watch until ctx ends.
+// watch fills the feed until ctx is done. It does not wait for the reflector, which ignores ctx
+// for up to a minute while it backs off, but cuts it off from the feed.
 func (f *feed[T]) watch(ctx context.Context, lw cache.ListerWatcher, kind runtime.Object) {
-	cache.NewReflector(lw, kind, f, 0).RunWithContext(ctx)
+	store := &detachable{store: f}
+	go cache.NewReflector(lw, kind, store, 0).RunWithContext(ctx)
+	<-ctx.Done()
+	store.detach()
 }
 
 func (f *feed[T]) set(n name, v *T) {
@@ -132,4 +145,42 @@ func (f *feed[T]) len() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.items)
+}
+
+// replay has take report every item again.
+func (f *feed[T]) replay() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for n := range f.items {
+		f.dirty[n] = true
+	}
+}
+
+// detachable is a cache.ReflectorStore that ignores calls once it is detached.
+type detachable struct {
+	mu    sync.Mutex
+	store cache.ReflectorStore
+}
+
+func (d *detachable) detach() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.store = nil
+}
+
+func (d *detachable) do(f func() error) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.store == nil {
+		return nil
+	}
+	return f()
+}
+
+func (d *detachable) Add(o any) error    { return d.do(func() error { return d.store.Add(o) }) }
+func (d *detachable) Update(o any) error { return d.do(func() error { return d.store.Update(o) }) }
+func (d *detachable) Delete(o any) error { return d.do(func() error { return d.store.Delete(o) }) }
+func (d *detachable) Resync() error      { return d.do(func() error { return d.store.Resync() }) }
+func (d *detachable) Replace(all []any, version string) error {
+	return d.do(func() error { return d.store.Replace(all, version) })
 }

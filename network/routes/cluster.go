@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 )
@@ -16,14 +17,20 @@ type nodes struct {
 	outcomes map[string]outcome
 	// over counts the nodes that are reached by a VXLAN link.
 	over map[underlay]int
+	// sizes counts the claims of each size; macs are the nodes that publish a VXLAN MAC address.
+	sizes     map[size]int
+	macs      map[mac][]string
+	clusterID string
 }
 
 func newNodes(s self) *nodes {
-	return &nodes{self: s, peers: map[string]peer{}, claims: map[netip.Prefix][]string{}, outcomes: map[string]outcome{}, over: map[underlay]int{}}
+	return &nodes{self: s, peers: map[string]peer{}, claims: map[netip.Prefix][]string{}, outcomes: map[string]outcome{}, over: map[underlay]int{},
+		sizes: map[size]int{}, macs: map[mac][]string{}}
 }
 
 // set takes up a peer, or with nil its end, and returns who has to be decided on anew.
 func (n *nodes) set(name string, p *peer) []string {
+	again := []string{name}
 	touched := map[netip.Prefix]bool{}
 	if old, ok := n.peers[name]; ok {
 		if p != nil && old.equal(*p) {
@@ -37,9 +44,11 @@ func (n *nodes) set(name string, p *peer) []string {
 			touched[c] = true
 		}
 		delete(n.peers, name)
+		again = append(again, n.index(old, -1)...)
 	}
 	if p != nil {
 		n.peers[name] = *p
+		again = append(again, n.index(*p, 1)...)
 		for _, c := range p.podCIDRs {
 			if !slices.Contains(n.claims[c], name) {
 				n.claims[c] = append(n.claims[c], name)
@@ -47,21 +56,16 @@ func (n *nodes) set(name string, p *peer) []string {
 			touched[c] = true
 		}
 	}
-	again := []string{name}
 	for c := range touched {
-		for _, other := range n.claims[c] {
-			if !slices.Contains(again, other) {
-				again = append(again, other)
-			}
-		}
+		again = append(again, n.rivals(c)...)
 	}
-	return again
+	return unique(again)
 }
 
 // winner of a CIDR.
 func (n *nodes) winner(c netip.Prefix) string {
 	var best *peer
-	for _, name := range n.claims[c] {
+	for _, name := range n.rivals(c) {
 		if p := n.peers[name]; best == nil || p.before(*best) < 0 {
 			best = &p
 		}
@@ -88,6 +92,11 @@ func (n *nodes) decide(names []string) (was, want table, problems map[string][]e
 			continue
 		}
 		out := decide(n.host, n.self, p, func(c netip.Prefix) bool { return n.winner(c) == name })
+		if out.over != 0 {
+			if owner := n.macOwner(p.tunnel.MAC); owner != name {
+				out = outcome{table: newTable(), errs: []error{fmt.Errorf("annotation %s has the MAC address of node %s", Annotation, owner)}}
+			}
+		}
 		n.outcomes[name] = out
 		if out.over != 0 {
 			n.over[out.over]++

@@ -265,7 +265,7 @@ func Remove(link string, clusterCIDRs []netip.Prefix) error {
 	if err != nil {
 		return err
 	}
-	var errs []error
+	errs := []error{newFilter(Config{Link: link}).allow(nil)}
 	for _, r := range routes {
 		if ours(clusterCIDRs, r) {
 			errs = append(errs, h.DeleteRoute(r))

@@ -81,7 +81,7 @@ func (m *mac) UnmarshalText(text []byte) error {
 		return err
 	}
 	if len(hw) != len(m) || hw[0]&1 != 0 {
-		return fmt.Errorf("%s is no MAC address of one host", text)
+		return fmt.Errorf("%s is not a unicast MAC address", text)
 	}
 	copy(m[:], hw)
 	return nil
@@ -127,7 +127,9 @@ func readPeer(n *corev1.Node) (peer, []error) {
 			errs = append(errs, fmt.Errorf("status.addresses: %w", err))
 			continue
 		}
-		if ip = ip.Unmap().WithZone(""); !p.ip(ip.Is6()).IsValid() {
+		if ip = ip.Unmap().WithZone(""); !ip.IsGlobalUnicast() && !ip.IsLinkLocalUnicast() && !ip.IsLoopback() {
+			errs = append(errs, fmt.Errorf("status.addresses: %s is not a unicast address", ip))
+		} else if !p.ip(ip.Is6()).IsValid() {
 			p.ips = append(p.ips, ip)
 		}
 	}

@@ -23,6 +23,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/skiff-k8s/skiff/host/netlink"
+	"github.com/skiff-k8s/skiff/internal/panics"
+	"github.com/skiff-k8s/skiff/internal/repair"
 )
 
 // Protocol marks the routes that skiff makes (rtnetlink(7): 4 to 255 say what users like).
@@ -60,6 +62,9 @@ type Config struct {
 	// ProcSys is where sysctls are; empty is /proc/sys.
 	ProcSys string
 	Logger  *slog.Logger
+	// StateFile, if set, keeps the known nodes, so that routes are restored after a restart even
+	// while the API server is unreachable.
+	StateFile string
 }
 
 // Router keeps the routes.
@@ -75,6 +80,10 @@ type Router struct {
 	nodes      *nodes
 	registered bool // the own Node is there
 	kernel     *kernel
+	filter     *filter
+	// synced is set once all nodes are known. Until then nothing is removed.
+	synced  bool
+	unsaved bool // nodes differs from StateFile
 	// have is what the kernel holds of ours, as far as is known.
 	have table
 	told map[string]string // the last error of each action
@@ -109,9 +118,11 @@ func New(cfg Config) (*Router, error) {
 	}
 	own := self{clusterCIDRs: cfg.ClusterCIDRs, mode: cfg.Mode, tunnel: tunnel{VNI: cfg.VNI, Port: cfg.Port, MAC: macOf(cfg.ClusterID, cfg.NodeName)}}
 	own.name = cfg.NodeName
+	nodes := newNodes(own)
+	nodes.clusterID = cfg.ClusterID
 	return &Router{
 		cfg: cfg, log: cfg.Logger, changed: map[string]*peer{}, dirty: true, kick: make(chan struct{}, 1),
-		nodes: newNodes(own), have: newTable(), told: map[string]string{}, first: make(chan struct{}), publish: make(chan string, 1),
+		nodes: nodes, filter: newFilter(cfg), have: newTable(), told: map[string]string{}, first: make(chan struct{}), publish: make(chan string, 1),
 	}, nil
 }
 
@@ -149,6 +160,7 @@ func (r *Router) Run(ctx context.Context) error {
 		cancel()
 	})
 	group.Go(func() { r.publisher(ctx) })
+	loaded := r.load()
 	registration, err := r.cfg.Nodes.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: r.nodeChanged, UpdateFunc: func(_, o any) { r.nodeChanged(o) }, DeleteFunc: r.nodeGone,
 	})
@@ -160,47 +172,89 @@ func (r *Router) Run(ctx context.Context) error {
 			r.log.Error("stop watching nodes", "err", err)
 		}
 	}()
-	// Nothing may be taken away before all nodes are known.
-	select {
-	case <-registration.HasSyncedChecker().Done():
-	case <-ctx.Done():
-		return watchErr
-	}
-	r.loop(ctx)
+	r.loop(ctx, registration.HasSyncedChecker().Done(), loaded)
 	watch.Close()
 	group.Wait()
 	return watchErr
 }
 
-func (r *Router) loop(ctx context.Context) {
+func (r *Router) loop(ctx context.Context, synced <-chan struct{}, loaded []string) {
+	defer r.saveChanges()
+	check, due := repair.Check{Name: "VXLAN filter", Repair: r.filter.repair, Logger: r.log}, repair.Next()
+	// The API server usually answers before the saved nodes are needed.
+	retry, started := time.After(repair.Interval), false
 	for {
-		again := r.turn()
-		r.firstOnce.Do(func() { close(r.first) })
-		var retry <-chan time.Time
-		if again {
-			retry = time.After(retryAfter)
-		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-retry:
-			r.mu.Lock()
-			r.dirty = true
-			r.mu.Unlock()
+		case <-due:
+			check.Once()
+			r.saveChanges()
+			due = repair.Next()
 			continue
+		case <-synced:
+			synced, r.synced, started = nil, true, true
+			r.dropDeleted(loaded)
+		case <-retry:
+			started = started || len(loaded) > 0
+			r.retry()
 		case <-r.kick:
-		}
-		r.mu.Lock()
-		wait := r.dirty
-		r.mu.Unlock()
-		if wait {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(settle):
+			r.mu.Lock()
+			wait := r.dirty
+			r.mu.Unlock()
+			if wait && started {
+				time.Sleep(settle)
 			}
 		}
+		if !started {
+			continue
+		}
+		if retry = nil; r.containedTurn() {
+			retry = time.After(retryAfter)
+		}
+		if r.synced {
+			r.firstOnce.Do(func() { close(r.first) })
+		}
 	}
+}
+
+func (r *Router) saveChanges() {
+	if r.unsaved && r.synced {
+		err := r.save()
+		r.tell("cannot save the known nodes", err)
+		r.unsaved = err != nil
+	}
+}
+
+// containedTurn is turn; after a panic it starts over from the informer's nodes.
+func (r *Router) containedTurn() (again bool) {
+	if panics.Call(r.log, "routes", func() error { again = r.turn(); return nil }) == nil {
+		return again
+	}
+	r.nodes = newNodes(r.nodes.self)
+	r.nodes.clusterID = r.cfg.ClusterID
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.dirty = true
+	for _, o := range r.cfg.Nodes.GetStore().List() {
+		if n, ok := o.(*corev1.Node); ok {
+			r.changed[n.Name] = r.peerOf(n)
+		}
+	}
+	return true
+}
+
+// peerOf reads a Node and logs what is wrong with it. One that causes a panic counts as absent.
+func (r *Router) peerOf(n *corev1.Node) (out *peer) {
+	err := panics.Call(r.log, "routes", func() error {
+		p, errs := readPeer(n)
+		out = &p
+		return errors.Join(errs[:min(len(errs), 3)]...)
+	})
+	if err != nil {
+		r.log.Warn("ignoring invalid fields of a Node", "node", n.Name, "err", err)
+	}
+	return out
 }
 
 func (r *Router) wake() {
@@ -215,12 +269,9 @@ func (r *Router) nodeChanged(o any) {
 	if !ok {
 		return
 	}
-	p, errs := readPeer(n)
-	for _, err := range errs {
-		r.log.Warn("read node", "node", n.Name, "err", err)
-	}
+	p := r.peerOf(n)
 	r.mu.Lock()
-	r.changed[n.Name] = &p
+	r.changed[n.Name] = p
 	r.mu.Unlock()
 	r.wake()
 }

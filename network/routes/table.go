@@ -93,7 +93,7 @@ type outcome struct {
 	errs []error
 }
 
-var errUnsaid = errors.New("is on no link of this node and does not say how to reach it by VXLAN (annotation " + Annotation + ")")
+var errUnsaid = errors.New("is not on a local subnet and has not published its VXLAN settings (annotation " + Annotation + ")")
 
 // decide what leads to a peer's pods. wins tells whether a CIDR is the peer's and not that of another
 // node which claims it too. Pure.
@@ -105,7 +105,7 @@ func decide(h host, s self, p peer, wins func(netip.Prefix) bool) outcome {
 			continue
 		}
 		if !wins(c) {
-			out.errs = append(out.errs, fmt.Errorf("pod CIDR %s is another node's too", c))
+			out.errs = append(out.errs, fmt.Errorf("pod CIDR %s overlaps with an older node's", c))
 			continue
 		}
 		if ip := p.ip(c.Addr().Is6()); s.mode != Always && ip.IsValid() {
@@ -116,7 +116,7 @@ func decide(h host, s self, p peer, wins func(netip.Prefix) bool) outcome {
 			}
 		}
 		if s.mode == Never {
-			out.errs = append(out.errs, fmt.Errorf("pod CIDR %s: the node is on no link of this one, and VXLAN is turned off", c))
+			out.errs = append(out.errs, fmt.Errorf("pod CIDR %s: the node is not on a local subnet, and VXLAN is turned off", c))
 			continue
 		}
 		if err := out.byTunnel(h, s, p, c); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/skiff-k8s/skiff/host/netlink"
@@ -26,11 +27,15 @@ func (r *Router) turn() (again bool) {
 		}
 		names = append(names, r.nodes.set(name, p)...)
 	}
+	if whole || len(names) > 0 {
+		r.unsaved, r.filter.stale = true, true
+	}
 	if dirty {
 		h, have, err := r.kernel.read(r.nodes.self)
 		if err != nil {
 			r.tell("read links and routes", err)
 			r.retry()
+			r.nodes.decide(unique(append(names, r.nodes.all()...))) // the next turn applies it
 			return true
 		}
 		r.setHave(have)
@@ -50,7 +55,11 @@ func (r *Router) turn() (again bool) {
 	for u, n := range r.nodes.over {
 		over[u] = n > 0
 	}
-	made, err := r.kernel.ensure(r.nodes.host, r.nodes.self, over)
+	var made bool
+	err := r.filter.update(r.nodes, r.synced)
+	if err == nil { // the port is never opened without its filter
+		made, err = r.kernel.ensure(r.nodes.host, r.nodes.self, over)
+	}
 	r.tell("set up VXLAN", err)
 	again = err != nil
 	r.tellMTU(over)
@@ -65,10 +74,16 @@ func (r *Router) turn() (again bool) {
 			r.forgetEntries()
 		}
 	}
-	again = r.apply(diff(was, want)) || again
-	err = r.kernel.drop(over)
-	r.tell("remove VXLAN", err)
-	again = again || err != nil
+	changes := diff(was, want)
+	if !r.synced {
+		changes = slices.DeleteFunc(changes, func(c change) bool { return c.delete })
+	}
+	again = r.apply(changes) || again
+	if r.synced {
+		err = r.kernel.drop(over)
+		r.tell("remove VXLAN", err)
+		again = again || err != nil
+	}
 	if again {
 		r.retry()
 	}
@@ -135,10 +150,10 @@ func (r *Router) apply(changes []change) (failed bool) {
 			r.mu.Lock()
 			delete(r.have.routes, c.dst)
 			r.mu.Unlock()
-			r.log.Warn("somebody else has a route to another node's pods; it stays until they remove it", "to", c.dst)
+			r.log.Warn("another program has a route to a node's pod CIDR; leaving it in place", "to", c.dst)
 			continue
 		}
-		r.tell("lead packets to "+c.to(), err)
+		r.tell("cannot program the route to "+c.to(), err)
 		failed = failed || err != nil
 	}
 	return failed
@@ -167,7 +182,7 @@ func podMTU(link int, over map[underlay]bool) int {
 
 // say has the own Node tell how to reach it.
 func (r *Router) say() {
-	if !r.registered || r.nodes.host.mtu(r.nodes.self.ips) == 0 {
+	if !r.synced || !r.registered || r.nodes.host.mtu(r.nodes.self.ips) == 0 {
 		return // the Node is not there yet, or has lost its link and will have it again
 	}
 	text := ""
@@ -210,7 +225,7 @@ func (r *Router) publisher(ctx context.Context) {
 		}
 		retry = nil
 		if err := r.cfg.Publish(ctx, text); err != nil && ctx.Err() == nil {
-			r.log.Warn("publish how to reach this node", "err", err)
+			r.log.Warn("cannot publish this node's VXLAN settings", "err", err)
 			retry = time.After(retryAfter)
 		}
 	}
