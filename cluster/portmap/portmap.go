@@ -125,7 +125,7 @@ func (p *Ports) serve(ctx context.Context, m Mapping) {
 		}
 		if err != nil && ctx.Err() == nil && err.Error() != said {
 			said = err.Error()
-			p.log.Error("port of the host is not passed on; it will be tried again", "port", m.String(), "err", err)
+			p.log.Error("cannot forward a host port; retrying", "port", m.String(), "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -155,7 +155,7 @@ func (p *Ports) stream(ctx context.Context, m Mapping, client net.Conn) {
 	d := net.Dialer{Timeout: dialTimeout}
 	server, err := d.DialContext(ctx, m.network(), m.Target.String())
 	if err != nil {
-		p.log.Debug("pass on a connection", "port", m.String(), "err", err)
+		p.log.Debug("cannot forward a connection", "port", m.String(), "err", err)
 		if c, ok := client.(*net.TCPConn); ok {
 			_ = c.SetLinger(0) // reset, as the target did
 		}

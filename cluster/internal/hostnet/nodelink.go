@@ -30,13 +30,28 @@ func HostOf(subnet netip.Prefix) netip.Addr { return subnet.Masked().Addr().Next
 
 // EnsureNodeLink makes the bridge and all that lets the nodes behind it reach the outside. Idempotent.
 func EnsureNodeLink(c *config.Config) error {
+	if err := netlink.EnsureBridge(nodeBridge(c)); err != nil {
+		return err
+	}
+	for _, s := range c.NodeSubnets {
+		if _, err := masqueradeNodes(c, s); err != nil {
+			return err
+		}
+	}
+	return configureNodeLink(c)
+}
+
+func nodeBridge(c *config.Config) netlink.Bridge {
 	b := netlink.Bridge{Name: NodeLink(c)}
 	for _, s := range c.NodeSubnets {
 		b.Addresses = append(b.Addresses, netip.PrefixFrom(HostOf(s), s.Bits()))
 	}
-	if err := netlink.EnsureBridge(b); err != nil {
-		return err
-	}
+	return b
+}
+
+// configureNodeLink sets the sysctls and neighbour proxy entries of the bridge.
+func configureNodeLink(c *config.Config) error {
+	b := nodeBridge(c)
 	for _, s := range c.NodeSubnets {
 		set := [][2]string{
 			{"net/ipv4/ip_forward", "1"},
@@ -53,9 +68,6 @@ func EnsureNodeLink(c *config.Config) error {
 				return err
 			}
 		}
-		if err := masqueradeNodes(c, s); err != nil {
-			return err
-		}
 	}
 	// Nodes have routes via the first one's address as if it were on the link.
 	for _, ip := range c.NodeIPs {
@@ -71,26 +83,31 @@ func EnsureNodeLink(c *config.Config) error {
 
 // masqueradeNodes gives what nodes send to the outside the host's address: nobody there knows their
 // subnet. Pods' traffic has its node's address by then.
-func masqueradeNodes(c *config.Config, subnet netip.Prefix) error {
-	family := nft.IPv4
-	if subnet.Addr().Is6() {
-		family = nft.IPv6
-	}
+func masqueradeNodes(c *config.Config, subnet netip.Prefix) (*nft.Managed, error) {
 	rule := nft.Rule{nft.InPrefix{Field: nft.Saddr, Prefix: subnet}, nft.InPrefix{Field: nft.Daddr, Prefix: subnet, Not: true}}
 	for _, pods := range c.Node().PodCIDRs {
 		if pods.Addr().Is6() == subnet.Addr().Is6() {
 			rule = append(rule, nft.InPrefix{Field: nft.Daddr, Prefix: pods, Not: true})
 		}
 	}
-	batch := nft.NewTable(family, NodeLink(c)).Reset()
-	batch.AddChains(nft.Chain{
-		Name: "egress", Hook: &nft.Hook{Type: "nat", Point: "postrouting", Priority: 100},
-		Rules: []nft.Rule{append(rule, nft.Masquerade{})},
+	table := nft.NewManaged(familyOf(subnet), NodeLink(c))
+	err := table.Replace(func(batch *nft.Batch) {
+		batch.AddChains(nft.Chain{
+			Name: "egress", Hook: &nft.Hook{Type: "nat", Point: "postrouting", Priority: 100},
+			Rules: []nft.Rule{append(rule, nft.Masquerade{})},
+		})
 	})
-	if err := batch.Commit(); err != nil {
-		return fmt.Errorf("masquerade nodes' traffic: %w", err)
+	if err != nil {
+		return nil, fmt.Errorf("masquerade nodes' traffic: %w", err)
 	}
-	return nil
+	return table, nil
+}
+
+func familyOf(p netip.Prefix) nft.Family {
+	if p.Addr().Is6() {
+		return nft.IPv6
+	}
+	return nft.IPv4
 }
 
 // EnsureNamespace makes a further node's network namespace and its link. Idempotent.
@@ -99,7 +116,11 @@ func EnsureNamespace(c *config.Config, p config.Paths, s config.NodeSpec) error 
 	if err := netlink.EnsureNamespace(path); err != nil {
 		return err
 	}
-	u := netlink.Uplink{Bridge: NodeLink(c), HostLink: NodePort(c, s.Name), NetNS: path, Link: "eth0"}
+	return netlink.EnsureUplink(uplink(c, p, s))
+}
+
+func uplink(c *config.Config, p config.Paths, s config.NodeSpec) netlink.Uplink {
+	u := netlink.Uplink{Bridge: NodeLink(c), HostLink: NodePort(c, s.Name), NetNS: p.NetNS(s.Name), Link: "eth0"}
 	for i, a := range s.Addresses {
 		u.Addresses = append(u.Addresses, netip.PrefixFrom(a, c.NodeSubnets[i].Bits()))
 		u.Gateways = append(u.Gateways, HostOf(c.NodeSubnets[i]))
@@ -107,7 +128,7 @@ func EnsureNamespace(c *config.Config, p config.Paths, s config.NodeSpec) error 
 	for _, a := range c.Node().NodeIPs {
 		u.OnLink = append(u.OnLink, a)
 	}
-	return netlink.EnsureUplink(u)
+	return u
 }
 
 func RemoveNamespace(c *config.Config, p config.Paths, name string) error {
@@ -115,16 +136,12 @@ func RemoveNamespace(c *config.Config, p config.Paths, name string) error {
 }
 
 func RemoveNodeLink(c *config.Config, p config.Paths) error {
-	ports, err := netlink.PortsOf(NodeLink(c))
-	errs := []error{err}
-	for _, l := range ports {
-		errs = append(errs, netlink.RemoveLink(l))
-	}
-	err = os.Remove(filepath.Dir(p.NetNS("x")))
+	isPort := func(name string) bool { return strings.HasPrefix(name, NodeLink(c)) }
+	err := os.Remove(filepath.Dir(p.NetNS("x")))
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
 	}
-	return errors.Join(append(errs, netlink.RemoveLink(NodeLink(c)), nft.Remove(nft.IPv4, NodeLink(c)), nft.Remove(nft.IPv6, NodeLink(c)), err)...)
+	return errors.Join(netlink.RemoveBridge(NodeLink(c), isPort), nft.Remove(nft.IPv4, NodeLink(c)), nft.Remove(nft.IPv6, NodeLink(c)), err)
 }
 
 func setSysctl(name, value string) error {

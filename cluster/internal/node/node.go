@@ -11,14 +11,15 @@ import (
 
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
 	"github.com/skiff-k8s/skiff/cluster/internal/serving"
 	"github.com/skiff-k8s/skiff/cluster/process"
 	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/containers"
+	"github.com/skiff-k8s/skiff/internal/repair"
 	"github.com/skiff-k8s/skiff/network/dns"
 )
 
@@ -49,7 +50,28 @@ func RunNode(ctx context.Context, dir string, args KubeletArgs) error {
 	if err := addPortMaps(node, n, p, log); err != nil {
 		return err
 	}
-	return node.Run(ctx)
+	return runWithStopTimeout(ctx, node, log)
+}
+
+// stopTimeout bounds shutdown. The node's state is on disk and in the kernel and survives a crash,
+// so nothing is lost by leaving a component that waits for the API server.
+const stopTimeout = 4 * time.Second
+
+func runWithStopTimeout(ctx context.Context, c component.Component, log *slog.Logger) error {
+	done := make(chan error, 1)
+	go func() { done <- c.Run(ctx) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(stopTimeout):
+		log.Warn("components did not stop in time; exiting anyway", "timeout", stopTimeout)
+		return nil
+	}
 }
 
 // newNode composes a node; nothing runs before the group does, but the bridge is as the last run left it.
@@ -86,12 +108,12 @@ func newNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentials,
 		}
 		clients = append(clients, more...)
 	}
-	group.Add(component.Member{Name: "informers", Background: true, Component: component.Func(func(ctx context.Context) error {
-		shared.StartWithContext(ctx)
-		<-ctx.Done()
-		shared.Shutdown()
-		return nil
-	})})
+	group.Add(component.Member{Name: "informers", Background: true, Component: runInformers(shared)})
+	if n.PartOf == "" {
+		clients = append(clients, component.Member{Name: "node links", Component: component.Func(func(ctx context.Context) error {
+			return hostnet.RepairNodeLinks(ctx, p, log.With("component", "network"))
+		})})
+	}
 	for _, m := range clients {
 		m.Background = true
 		group.Add(m)
@@ -107,7 +129,8 @@ func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 	if err != nil {
 		return nil, err
 	}
-	if sandboxes.policies, err = newPolicies(n, client, log.With("component", "network policy")); err != nil {
+	events, sendEvents := newRecorder(client, "network-policy", n.NodeName)
+	if sandboxes.policies, err = newPolicies(n, p, client, sandboxes.attached, events, log.With("component", "network policy")); err != nil {
 		return nil, err
 	}
 	upstreams, err := upstreamResolvers(resolvConf(n))
@@ -118,7 +141,7 @@ func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 	if err != nil {
 		return nil, err
 	}
-	network, err := newPodNetwork(n, client, sandboxes.bridge, names, setZone, log.With("component", "network"))
+	network, err := newPodNetwork(n, p, client, sandboxes.bridge, names, setZone, log.With("component", "network"))
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +149,13 @@ func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 	if err != nil {
 		return nil, err
 	}
-	var members []component.Member
+	members := []component.Member{
+		sendEvents,
+		{Name: "pod bridge", Component: sandboxes.bridge},
+		{Name: "host ports", Component: &repair.Check{Name: "hostPort rules", Repair: sandboxes.ports.Repair, Logger: log}},
+		{Name: "host firewall", Component: openFirewall(n, log)},
+		{Name: "resolvers", Component: followResolvers(n, names, log)},
+	}
 	if n.RuntimeEndpoint != "" {
 		members = append(members, component.Member{Name: "CNI configuration", Component: newRuntimeCNI(n, p, sandboxes.bridge, log.With("component", "network"))})
 	} else {
@@ -168,11 +197,6 @@ func runtimeConfig(n *config.NodeConfig, p config.Paths, network containers.Netw
 	}
 }
 
-// Client talks to the API server as the node.
-func Client(n *config.NodeConfig, creds *admin.NodeCredentials) (kubernetes.Interface, error) {
-	return serving.NewClient(n.Server, rest.TLSClientConfig{CAData: creds.CA, CertFile: creds.ClientCert, KeyFile: creds.ClientKey}, creds.Conns.DialContext)
-}
-
 // PurgeContainers ends all containers from what is on disk.
 func PurgeContainers(ctx context.Context, n *config.NodeConfig, p config.Paths) error {
 	if n.PartOf != "" {
@@ -195,7 +219,7 @@ func PurgeContainers(ctx context.Context, n *config.NodeConfig, p config.Paths) 
 type namespaceGone struct{}
 
 func (namespaceGone) Attach(context.Context, containers.Sandbox) (containers.Addresses, error) {
-	return containers.Addresses{}, errors.New("the node is being taken away")
+	return containers.Addresses{}, errors.New("the node is being removed")
 }
 func (namespaceGone) Detach(context.Context, containers.Sandbox) error { return nil }
-func (namespaceGone) Ready(context.Context) error                      { return errors.New("the node is being taken away") }
+func (namespaceGone) Ready(context.Context) error                      { return errors.New("the node is being removed") }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/skiff-k8s/skiff/cluster/addons"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/component"
+	"github.com/skiff-k8s/skiff/internal/repair"
 	"github.com/skiff-k8s/skiff/network/dns"
 	"github.com/skiff-k8s/skiff/network/routes"
 )
@@ -147,4 +149,15 @@ func resolvConf(n *config.NodeConfig) string {
 func reachable(server string) bool {
 	host, _, err := net.SplitHostPort(server)
 	return err == nil && !net.ParseIP(host).IsLoopback()
+}
+
+// followResolvers has cluster DNS follow changes of the host's resolv.conf.
+func followResolvers(n *config.NodeConfig, server *dns.Server, log *slog.Logger) component.Component {
+	return &repair.Check{Name: "upstream resolvers", Logger: log, Repair: func() (bool, error) {
+		upstreams, err := upstreamResolvers(resolvConf(n))
+		if len(upstreams) > 0 { // the file is briefly empty while it is rewritten
+			server.SetUpstreams(upstreams)
+		}
+		return false, err
+	}}
 }

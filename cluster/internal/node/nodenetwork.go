@@ -17,6 +17,9 @@ import (
 
 	"github.com/skiff-k8s/skiff/cluster/addons"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
+	"github.com/skiff-k8s/skiff/component"
+	"github.com/skiff-k8s/skiff/internal/repair"
 	"github.com/skiff-k8s/skiff/network/bridge"
 	"github.com/skiff-k8s/skiff/network/dns"
 	"github.com/skiff-k8s/skiff/network/hostport"
@@ -48,9 +51,9 @@ type podNetwork struct {
 }
 
 // newPodNetwork watches the nodes through a factory of its own, which Run starts.
-func newPodNetwork(n *config.NodeConfig, client kubernetes.Interface, b *bridge.Bridge, server *dns.Server, zone func(string), log *slog.Logger) (*podNetwork, error) {
+func newPodNetwork(n *config.NodeConfig, p config.Paths, client kubernetes.Interface, b *bridge.Bridge, server *dns.Server, zone func(string), log *slog.Logger) (*podNetwork, error) {
 	nodes := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithTransform(podNetworkNode))
-	r, err := newRoutes(n, client, nodes, b, log)
+	r, err := newRoutes(n, p, client, nodes, b, log)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +88,6 @@ func (n *podNetwork) Run(ctx context.Context) error {
 		return fmt.Errorf("watch node: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer n.nodes.Shutdown()
 	defer cancel()
 	n.nodes.StartWithContext(ctx)
 
@@ -106,22 +108,23 @@ type ownNode struct {
 func (n *podNetwork) follow(ctx context.Context, seen <-chan ownNode, routed chan error) error {
 	servers := newServers(n.dns, n.log)
 	defer servers.stop()
-	if err := servers.follow(ctx, n.bridge.Gateways()); err != nil { // as the last run left it
-		n.log.Error("serve DNS", "err", err)
-	}
 	var set []netip.Prefix
 	for {
 		var retry <-chan time.Time
 		if len(set) > 0 {
-			if err := errors.Join(n.bridge.SetPodCIDRs(set), servers.follow(ctx, n.bridge.Gateways())); err != nil {
+			if err := n.bridge.SetPodCIDRs(set); err != nil {
 				n.log.Error("set up the pod network", "err", err)
 				retry = time.After(time.Second)
 			} else {
 				set = nil
 			}
 		}
+		if err := servers.follow(ctx, n.bridge.Gateways()); err != nil { // at first, as the last run left it
+			n.log.Error("cannot serve DNS; retrying", "err", err)
+			retry = time.After(time.Second)
+		}
 		if err := n.notice.tell(ctx, servers.addresses()); err != nil && ctx.Err() == nil {
-			n.log.Warn("publish where DNS is served", "err", err)
+			n.log.Warn("cannot publish this node's DNS addresses", "err", err)
 			retry = time.After(time.Second)
 		}
 		select {
@@ -131,6 +134,7 @@ func (n *podNetwork) follow(ctx context.Context, seen <-chan ownNode, routed cha
 				set = own.cidrs
 			}
 		case <-retry:
+			continue
 		case err := <-routed:
 			routed <- err
 			return nil // err is Run's to tell
@@ -171,11 +175,27 @@ func upstreamResolvers(path string) ([]string, error) {
 	}
 	var out []string
 	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) == 2 && f[0] == "nameserver" {
+		if f := strings.Fields(line); len(f) >= 2 && f[0] == "nameserver" {
 			if a, err := netip.ParseAddr(f[1]); err == nil {
 				out = append(out, netip.AddrPortFrom(a, config.DNSPort).String())
 			}
 		}
 	}
 	return out, nil
+}
+
+// openFirewall keeps the node's traffic allowed in the host's iptables rules.
+func openFirewall(n *config.NodeConfig, log *slog.Logger) component.Func {
+	return func(ctx context.Context) error {
+		firewall := hostnet.NewFirewall(n)
+		check := repair.Check{Name: "host firewall rules", Logger: log, Repair: func() (bool, error) {
+			changed, err := firewall.Open()
+			if changed {
+				log.Info("updated the rules that let pod traffic through the host's firewall")
+			}
+			return false, err
+		}}
+		check.Once()
+		return check.Run(ctx)
+	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -13,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/cluster/internal/hostnet"
 	"github.com/skiff-k8s/skiff/network/announce"
 	"github.com/skiff-k8s/skiff/network/bridge"
 	"github.com/skiff-k8s/skiff/network/hostport"
@@ -21,7 +24,7 @@ import (
 )
 
 // newRoutes composes what leads to the pods of other nodes.
-func newRoutes(n *config.NodeConfig, client kubernetes.Interface, nodes informers.SharedInformerFactory, b *bridge.Bridge, log *slog.Logger) (*routes.Router, error) {
+func newRoutes(n *config.NodeConfig, p config.Paths, client kubernetes.Interface, nodes informers.SharedInformerFactory, b *bridge.Bridge, log *slog.Logger) (*routes.Router, error) {
 	return routes.New(routes.Config{
 		NodeName: n.NodeName, ClusterID: n.ClusterID, ClusterCIDRs: n.PodCIDRs,
 		Nodes: nodes.Core().V1().Nodes().Informer(), PodLink: n.Bridge, Link: n.Bridge,
@@ -29,12 +32,14 @@ func newRoutes(n *config.NodeConfig, client kubernetes.Interface, nodes informer
 		Publish: func(ctx context.Context, text string) error {
 			return annotateNode(ctx, client, n.NodeName, routes.Annotation, text)
 		},
-		MTU: b.SetMTU, Logger: log,
+		MTU: b.SetMTU, StateFile: filepath.Join(p.Network(), "nodes.json"), Logger: log,
 	})
 }
 
 // annotateNode writes an annotation of the own Node; an empty one goes.
 func annotateNode(ctx context.Context, client kubernetes.Interface, node, key, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
 	var value any
 	if text != "" {
 		value = text
@@ -51,5 +56,5 @@ func annotateNode(ctx context.Context, client kubernetes.Interface, node, key, t
 
 // RemovePodNetwork takes away what the pod network of a node left in the kernel.
 func RemovePodNetwork(n *config.NodeConfig, p config.Paths) error {
-	return errors.Join(announce.Remove(announceTable(n)), policy.Remove(policiesTable(n)), hostport.Remove(hostPortConfig(n, p)), routes.Remove(n.Bridge, n.PodCIDRs), bridge.Remove(bridgeConfig(n, p)))
+	return errors.Join(hostnet.NewFirewall(n).Close(), announce.Remove(announceTable(n)), policy.Remove(policiesTable(n)), hostport.Remove(hostPortConfig(n, p)), routes.Remove(n.Bridge, n.PodCIDRs), bridge.Remove(bridgeConfig(n, p)))
 }

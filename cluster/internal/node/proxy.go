@@ -60,14 +60,19 @@ type ProxyConfig struct {
 	// Profiling serves profiles of the process beside its metrics, to whoever reaches these.
 	Profiling bool
 	Logger    *slog.Logger
+	// MasqueradeBitSet makes a MasqueradeBit of 0 mean bit 0.
+	MasqueradeBitSet bool
 }
 
 // nodeProxy is a proxy with the rules that it programs.
 type nodeProxy struct {
 	*proxy.Proxy
-	cfg   ProxyConfig
-	rules proxyRules
-	ips   []netip.Addr
+	cfg    ProxyConfig
+	rules  proxyRules
+	ips    []netip.Addr
+	events component.Member
+	// node is done once the Node object, with its addresses and zone, has been looked up.
+	node []cache.DoneChecker
 }
 
 func newProxy(c ProxyConfig, shared informers.SharedInformerFactory) (*nodeProxy, error) {
@@ -79,12 +84,13 @@ func newProxy(c ProxyConfig, shared informers.SharedInformerFactory) (*nodeProxy
 	if c.MinSyncPeriod != nil {
 		pause = *c.MinSyncPeriod
 	}
+	recorder, events := newRecorder(c.Client, "kube-proxy", c.NodeName)
 	p, err := proxy.New(proxy.Config{NodeName: c.NodeName, Informers: shared, Backend: rules, Families: rules.Families(),
-		MinSyncPeriod: pause, Logger: c.Logger})
+		MinSyncPeriod: pause, MaxEndpoints: maxEndpoints(c.Mode), Recorder: recorder, Logger: c.Logger})
 	if err != nil {
 		return nil, err
 	}
-	return &nodeProxy{Proxy: p, cfg: c, rules: rules, ips: c.NodeIPs}, nil
+	return &nodeProxy{Proxy: p, cfg: c, rules: rules, ips: c.NodeIPs, events: events}, nil
 }
 
 // Run runs the proxy until ctx ends. What another mode left goes once this one's rules are there:
@@ -93,10 +99,17 @@ func newProxy(c ProxyConfig, shared informers.SharedInformerFactory) (*nodeProxy
 func (p *nodeProxy) Run(ctx context.Context) error {
 	shared, others := sharingModes(p.cfg.Mode, p.cfg.Former)
 	if err := removeModes(shared, p.cfg.Table); err != nil {
-		p.cfg.Logger.Warn("take away the rules of other modes", "err", err)
+		p.cfg.Logger.Warn("cannot remove the rules of other proxy modes", "err", err)
 	}
 	group := component.NewGroup(p.cfg.Logger)
-	group.Add(component.Member{Name: "services", Component: p.Proxy, Background: true})
+	group.Add(p.events)
+	group.Add(component.Member{Name: "services", Background: true, Component: component.Func(func(ctx context.Context) error {
+		// Without the node's addresses, the first sync would close the previous run's node ports.
+		if !cache.WaitFor(ctx, "", p.node...) {
+			return nil
+		}
+		return p.Proxy.Run(ctx)
+	})})
 	group.Add(component.Member{Name: "other modes", Background: true, Component: component.Func(func(ctx context.Context) error {
 		if p.WaitReady(ctx) != nil {
 			return nil // ctx has ended
@@ -106,16 +119,14 @@ func (p *nodeProxy) Run(ctx context.Context) error {
 			err = p.cfg.Forget()
 		}
 		if err != nil {
-			p.cfg.Logger.Warn("take away the rules of other modes", "err", err)
+			p.cfg.Logger.Warn("cannot remove the rules of other proxy modes", "err", err)
 		}
 		<-ctx.Done()
 		return nil
 	})})
-	if w, ok := p.rules.(watcher); ok {
-		group.Add(component.Member{Name: "rules", Background: true, Component: component.Func(func(ctx context.Context) error {
-			return w.Watch(ctx, p.Refresh)
-		})})
-	}
+	group.Add(component.Member{Name: "rules", Background: true, Component: component.Func(func(ctx context.Context) error {
+		return p.rules.Watch(ctx, p.Refresh)
+	})})
 	return group.Run(ctx)
 }
 
@@ -135,7 +146,7 @@ func proxyMembers(n *config.NodeConfig, p config.Paths, client kubernetes.Interf
 	if err != nil {
 		return nil, nil, err
 	}
-	own, err := c.followNode(px.setNode)
+	own, err := c.followNode(px)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -194,7 +205,7 @@ func RunProxy(ctx context.Context, c ProxyConfig) error {
 	if err != nil {
 		return err
 	}
-	node, err := c.followNode(px.setNode)
+	node, err := c.followNode(px)
 	if err != nil {
 		return err
 	}
@@ -202,7 +213,8 @@ func RunProxy(ctx context.Context, c ProxyConfig) error {
 	group.Add(component.Member{Name: "healthz", Component: serving.PlainServer(c.Healthz, px.Health(), c.Logger), Background: true})
 	group.Add(component.Member{Name: "metrics", Component: serving.PlainServer(c.Metrics, proxyMetrics(px, c.Profiling), c.Logger), Background: true})
 	group.Add(component.Member{Name: "node", Component: node, Background: true})
-	group.Add(component.Member{Name: "proxy", Component: component.Func(func(ctx context.Context) error { return serving.RunWith(ctx, shared, px) }), Background: true})
+	group.Add(component.Member{Name: "proxy", Component: px, Background: true})
+	group.Add(component.Member{Name: "informers", Component: runInformers(shared), Background: true})
 	group.Add(component.Member{Name: "first load", Background: true, Component: component.Func(func(ctx context.Context) error {
 		return loadAtOnce(ctx, px.WaitReady)
 	})})
@@ -249,31 +261,27 @@ func serviceCIDRs(ctx context.Context, client kubernetes.Interface) ([]netip.Pre
 			return config.ParsePrefixes(s.Spec.CIDRs)
 		}
 	}
-	return nil, errors.New("the API server has not said which service CIDR it uses")
+	return nil, errors.New("the API server has no ServiceCIDR named kubernetes yet")
 }
 
 // followNode tells what the API has of the proxy's node, nil for nothing.
-func (c *ProxyConfig) followNode(tell func(*corev1.Node)) (component.Component, error) {
+func (c *ProxyConfig) followNode(px *nodeProxy) (component.Component, error) {
 	own := informers.NewSharedInformerFactoryWithOptions(c.Client, 0, informers.WithTweakListOptions(func(o *metav1.ListOptions) {
 		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", c.NodeName).String()
 	}))
 	latest := func(o any) {
 		if n, ok := o.(*corev1.Node); ok {
-			tell(n)
+			px.setNode(n)
 		}
 	}
-	_, err := own.Core().V1().Nodes().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: latest, UpdateFunc: func(_, o any) { latest(o) }, DeleteFunc: func(any) { tell(nil) },
+	registration, err := own.Core().V1().Nodes().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc: latest, UpdateFunc: func(_, o any) { latest(o) }, DeleteFunc: func(any) { px.setNode(nil) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("watch node %s: %w", c.NodeName, err)
 	}
-	return component.Func(func(ctx context.Context) error {
-		own.StartWithContext(ctx)
-		<-ctx.Done()
-		own.Shutdown()
-		return nil
-	}), nil
+	px.node = append(px.node, registration.HasSyncedChecker())
+	return runInformers(own), nil
 }
 
 func proxyMetrics(px *nodeProxy, profiles bool) http.Handler {

@@ -40,10 +40,6 @@ type proxyRules interface {
 	Families() []corev1.IPFamily
 	// SetPrimary tells the addresses of the Node object; the next Apply takes them over.
 	SetPrimary([]netip.Addr)
-}
-
-// watcher are rules that others may flush, or that have more to do than to be applied.
-type watcher interface {
 	// Watch calls refresh, until ctx ends, when Apply is to be called though no Service has changed.
 	Watch(ctx context.Context, refresh func()) error
 }
@@ -57,14 +53,14 @@ func (c *ProxyConfig) rules() (proxyRules, error) {
 	switch c.Mode {
 	case config.ProxyNFTables:
 		return nftables.New(nftables.Config{Table: c.Table, ServiceCIDRs: c.ServiceCIDRs, PodCIDRs: c.PodCIDRs, NodePorts: ports,
-			NodeIPs: c.NodeIPs, MasqueradeAll: c.MasqueradeAll, MasqueradeBit: c.MasqueradeBit, Logger: c.Logger})
+			NodeIPs: c.NodeIPs, MasqueradeAll: c.MasqueradeAll, MasqueradeBit: c.MasqueradeBit, MasqueradeBitSet: c.MasqueradeBitSet, Logger: c.Logger})
 	case config.ProxyIPTables:
 		if err := iptables.Usable(); err != nil {
 			return nil, fmt.Errorf("--proxy-mode=iptables: %w", err)
 		}
 		ipt := iptables.Config{ServiceCIDRs: c.ServiceCIDRs, PodCIDRs: c.PodCIDRs, NodePorts: ports, LocalhostNodePorts: c.LocalhostNodePorts,
 			NodeIPs: c.NodeIPs, MasqueradeAll: c.MasqueradeAll, SyncPeriod: c.SyncPeriod, Logger: c.Logger}
-		if c.MasqueradeBit != 0 {
+		if c.MasqueradeBit != 0 || c.MasqueradeBitSet {
 			ipt.MasqueradeBit = &c.MasqueradeBit
 		}
 		return iptables.New(ipt)
@@ -72,17 +68,26 @@ func (c *ProxyConfig) rules() (proxyRules, error) {
 		if err := errors.Join(iptables.Usable(), ipvs.Usable()); err != nil {
 			return nil, fmt.Errorf("--proxy-mode=ipvs: %w", err)
 		}
-		c.Logger.Warn("the proxy mode ipvs is deprecated upstream and may go; the mode nftables does what it is for")
+		c.Logger.Warn("the ipvs proxy mode is deprecated upstream; use the nftables mode")
 		v := ipvs.Config{ServiceCIDRs: c.ServiceCIDRs, PodCIDRs: c.PodCIDRs, NodePorts: ports, NodeIPs: c.NodeIPs, MasqueradeAll: c.MasqueradeAll,
 			Scheduler: c.IPVS.Scheduler, Exclude: c.IPVS.Exclude, StrictARP: c.IPVS.StrictARP, TCPTimeout: c.IPVS.TCPTimeout,
 			TCPFinTimeout: c.IPVS.TCPFinTimeout, UDPTimeout: c.IPVS.UDPTimeout, SyncPeriod: c.SyncPeriod, Logger: c.Logger}
-		if c.MasqueradeBit != 0 {
+		if c.MasqueradeBit != 0 || c.MasqueradeBitSet {
 			v.MasqueradeBit = &c.MasqueradeBit
 		}
 		return ipvs.New(v)
 	}
 	_, err = config.ParseProxyMode(string(c.Mode))
 	return nil, err
+}
+
+// maxEndpoints limits one Service's ports x endpoints in the modes whose programming time grows
+// with the square of that number; 0 is no limit.
+func maxEndpoints(m config.ProxyMode) int {
+	if m == config.ProxyNFTables {
+		return 0
+	}
+	return 20_000
 }
 
 // minSyncPeriod bounds how often a mode is programmed, unless it says otherwise: each
@@ -139,13 +144,13 @@ func notedProxyModes(p config.Paths) ([]config.ProxyMode, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read modes of the proxy: %w", err)
+		return nil, fmt.Errorf("read saved proxy modes: %w", err)
 	}
 	var out []config.ProxyMode
 	for _, name := range strings.Fields(string(text)) {
 		m, err := config.ParseProxyMode(name)
 		if err != nil {
-			return nil, fmt.Errorf("read modes of the proxy: %s: %w", proxyModesFile(p), err)
+			return nil, fmt.Errorf("read saved proxy modes: %s: %w", proxyModesFile(p), err)
 		}
 		out = append(out, m)
 	}
@@ -158,7 +163,7 @@ func noteProxyModes(p config.Paths, modes ...config.ProxyMode) error {
 		text.WriteString(string(m) + "\n")
 	}
 	if err := config.WriteIfChanged(proxyModesFile(p), []byte(text.String()), 0o600); err != nil {
-		return fmt.Errorf("note modes of the proxy: %w", err)
+		return fmt.Errorf("save proxy modes: %w", err)
 	}
 	return nil
 }

@@ -62,6 +62,11 @@ func (n sandboxNetwork) byPlugins(id string) bool {
 	return n.cni != nil && (n.cni.Attached(id) || n.usesPlugins() && !n.bridge.Attached(id))
 }
 
+// attached reports whether a sandbox has addresses.
+func (n sandboxNetwork) attached(id string) bool {
+	return n.bridge.Attached(id) || n.cni != nil && n.cni.Attached(id)
+}
+
 // Attach implements containers.Network.
 func (n sandboxNetwork) Attach(ctx context.Context, s containers.Sandbox) (containers.Addresses, error) {
 	mappings, err := hostPorts(s.PortMappings)
@@ -161,7 +166,7 @@ func hostPorts(all []*runtimeapi.PortMapping) ([]hostport.Mapping, error) {
 		if text := m.GetHostIp(); text != "" {
 			var err error
 			if ip, err = netip.ParseAddr(text); err != nil {
-				return nil, fmt.Errorf("host port %d: hostIP %q is no IP address", m.GetHostPort(), text)
+				return nil, fmt.Errorf("host port %d: hostIP %q is not a valid IP address", m.GetHostPort(), text)
 			}
 		}
 		out = append(out, hostport.Mapping{Protocol: protocol, HostIP: ip.Unmap(), HostPort: uint16(m.GetHostPort()), PodPort: uint16(m.GetContainerPort())})

@@ -37,25 +37,25 @@ type proxyFlags struct {
 }
 
 var proxyAccepted = []others{
-	{"each change is programmed at once, by itself", "config-sync-period"},
-	{"connection tracking stays as the host has it", "conntrack-max-per-core conntrack-min conntrack-tcp-be-liberal? conntrack-tcp-timeout-close-wait conntrack-tcp-timeout-established conntrack-udp-timeout conntrack-udp-timeout-stream"},
+	{"changes are programmed as they arrive", "config-sync-period"},
+	{"the host's conntrack settings are left unchanged", "conntrack-max-per-core conntrack-min conntrack-tcp-be-liberal? conntrack-tcp-timeout-close-wait conntrack-tcp-timeout-established conntrack-udp-timeout conntrack-udp-timeout-stream"},
 	{"the process keeps the score that it was started with", "oom-score-adj"},
-	{"the families are those of the service CIDR", "bind-address"},
-	{"the proxy goes on without its health port", "bind-address-hard-fail?"},
-	{"pods' traffic is told from others' by the cluster CIDR", "detect-local-mode"},
-	{"features are at the defaults of the version that is served", "feature-gates"},
-	{"metrics are served as they are", "show-hidden-metrics-for-version"},
+	{"IP families follow the service CIDR", "bind-address"},
+	{"the proxy keeps running if it cannot bind its health port", "bind-address-hard-fail?"},
+	{"pod traffic is detected by the cluster CIDR", "detect-local-mode"},
+	{"feature gates have the defaults of this Kubernetes version", "feature-gates"},
+	{"there are no hidden metrics", "show-hidden-metrics-for-version"},
 }
 
 var proxyRefused = []others{
-	{"pods' traffic is told from others' by the cluster CIDR", "pod-bridge-interface pod-interface-name-prefix"},
+	{"pod traffic is detected by the cluster CIDR", "pod-bridge-interface pod-interface-name-prefix"},
 	{"the configuration is not written", "write-config-to"},
-	{"the node needs no start of its own", "init-only?"},
+	{"there is no separate initialization step", "init-only?"},
 }
 
 func KubeProxyCommand() *cobra.Command {
 	return component{
-		name: "kube-proxy", short: "Run a proxy alone, with upstream's flags",
+		name: "kube-proxy", short: "Run a standalone kube-proxy with upstream's flags",
 		accepted: proxyAccepted, refused: proxyRefused,
 		bind: func(flags *pflag.FlagSet) func(*cobra.Command, *slog.Logger) error {
 			var f proxyFlags
@@ -77,19 +77,19 @@ func KubeProxyCommand() *cobra.Command {
 func (f *proxyFlags) bind(flags *pflag.FlagSet) {
 	f.client.bind(flags, 5, 10)
 	f.client.bindMaster(flags)
-	flags.StringVar(&f.file, "config", "", "KubeProxyConfiguration file; its settings count for more than flags")
-	flags.StringVar(&f.hostname, "hostname-override", "", "name of the node; none: the host's")
-	flags.StringVar(&f.mode, "proxy-mode", "nftables", "what Services are programmed by: nftables, iptables or ipvs, which upstream has deprecated (docs/services.md)")
-	flags.StringVar(&f.clusterCIDR, "cluster-cidr", "", "CIDR of pods, one a family; others' traffic to cluster IPs is masqueraded")
-	flags.StringSliceVar(&f.nodePorts, "nodeport-addresses", nil, "CIDRs of addresses at which node ports are open, and keywords for such: primary (the Node object's), all, localhost (which the mode nftables can not serve); none: primary in the mode nftables, all in others")
+	flags.StringVar(&f.file, "config", "", "KubeProxyConfiguration file; its settings override flags")
+	flags.StringVar(&f.hostname, "hostname-override", "", "name of the node (default: the hostname)")
+	flags.StringVar(&f.mode, "proxy-mode", "nftables", "proxy mode: nftables, iptables or ipvs (deprecated upstream)")
+	flags.StringVar(&f.clusterCIDR, "cluster-cidr", "", "pod CIDRs, one per IP family; traffic to cluster IPs from other sources is masqueraded")
+	flags.StringSliceVar(&f.nodePorts, "nodeport-addresses", nil, "addresses that accept node port traffic: CIDRs, primary (the Node's addresses), all, or localhost (not in nftables mode) (default: primary in nftables mode, otherwise all)")
 	f.iptables.bind(flags)
 	f.ipvs.bind(flags)
-	flags.BoolVar(&f.masqueradeAll, "masquerade-all", false, "have all traffic to cluster IPs come from the node")
-	flags.Uint8Var(&f.masqueradeBit, "iptables-masquerade-bit", 14, "bit of the packet mark for what is to be masqueraded")
-	flags.StringVar(&f.healthz, "healthz-bind-address", "0.0.0.0:10256", "address of /healthz; empty: none")
-	flags.StringVar(&f.metrics, "metrics-bind-address", "127.0.0.1:10249", "address of /metrics; empty: none")
-	flags.BoolVar(&f.profiling, "profiling", false, "serve profiles of the process below /debug/pprof/, beside its metrics")
-	flags.BoolVar(&f.cleanup, "cleanup", false, "take the rules away and end")
+	flags.BoolVar(&f.masqueradeAll, "masquerade-all", false, "masquerade all traffic to cluster IPs")
+	flags.Uint8Var(&f.masqueradeBit, "iptables-masquerade-bit", 14, "bit of the packet mark that requests masquerading, 0 to 31")
+	flags.StringVar(&f.healthz, "healthz-bind-address", "0.0.0.0:10256", "address of /healthz; empty disables it")
+	flags.StringVar(&f.metrics, "metrics-bind-address", "127.0.0.1:10249", "address of /metrics; empty disables it")
+	flags.BoolVar(&f.profiling, "profiling", false, "serve profiles at /debug/pprof/ on the metrics address")
+	flags.BoolVar(&f.cleanup, "cleanup", false, "remove the proxy's rules and exit")
 }
 
 func (f *proxyFlags) config(log *slog.Logger) (cluster.ProxyConfig, error) {
@@ -107,12 +107,12 @@ func (f *proxyFlags) config(log *slog.Logger) (cluster.ProxyConfig, error) {
 		f.nodePorts = []string{"primary"}
 	}
 	if f.masqueradeBit > 31 {
-		return none(fmt.Errorf("--iptables-masquerade-bit=%d is none of the 32 bits of a mark, 0 to 31", f.masqueradeBit))
+		return none(fmt.Errorf("--iptables-masquerade-bit=%d: must be between 0 and 31", f.masqueradeBit))
 	}
 	if _, err := nodeports.Parse(f.nodePorts); err != nil {
 		return none(fmt.Errorf("--nodeport-addresses: %w", err))
 	}
-	c := cluster.ProxyConfig{Mode: mode, Former: cluster.OtherProxyModes(mode), Table: proxyTable, NodePorts: f.nodePorts, MasqueradeAll: f.masqueradeAll, MasqueradeBit: f.masqueradeBit, Profiling: f.profiling, Logger: log}
+	c := cluster.ProxyConfig{Mode: mode, Former: cluster.OtherProxyModes(mode), Table: proxyTable, NodePorts: f.nodePorts, MasqueradeAll: f.masqueradeAll, MasqueradeBit: f.masqueradeBit, MasqueradeBitSet: true, Profiling: f.profiling, Logger: log}
 	switch mode {
 	case cluster.ProxyIPTables:
 		err = f.iptables.set(&c)
@@ -193,7 +193,7 @@ func (f *proxyFlags) read(log *slog.Logger) error {
 		}
 	}
 	if len(file.FeatureGates) > 0 {
-		log.Warn("setting has no effect", "field", "featureGates", "because", "features are at the defaults of the version that is served")
+		log.Warn("setting has no effect", "field", "featureGates", "because", "feature gates have the defaults of this Kubernetes version")
 	}
 	return nil
 }

@@ -19,9 +19,9 @@ type iptablesProxyFlags struct {
 }
 
 func (f *iptablesProxyFlags) bind(flags *pflag.FlagSet) {
-	flags.BoolVar(&f.localhost, "iptables-localhost-nodeports", true, "in the mode iptables, open node ports at IPv4's loopback too, by the sysctl route_localnet")
-	flags.DurationVar(&f.period, "iptables-sync-period", 30*time.Second, "in the mode iptables, how often to look whether somebody has flushed the rules")
-	flags.DurationVar(&f.minimum, "iptables-min-sync-period", time.Second, "in the mode iptables, the least time between two changes of rules; 0: each change at once")
+	flags.BoolVar(&f.localhost, "iptables-localhost-nodeports", true, "iptables mode: accept node port traffic on 127.0.0.1 (sets the route_localnet sysctl)")
+	flags.DurationVar(&f.period, "iptables-sync-period", 30*time.Second, "iptables mode: interval between full checks of changed rules; removed rules are normally restored within seconds")
+	flags.DurationVar(&f.minimum, "iptables-min-sync-period", time.Second, "iptables mode: minimum interval between rule updates; 0 applies each change immediately")
 }
 
 func (f *iptablesProxyFlags) set(c *cluster.ProxyConfig) error {
@@ -52,14 +52,14 @@ type ipvsProxyFlags struct {
 var ipvsSchedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "sh", "dh", "sed", "nq", "fo", "ovf", "mh"}
 
 func (f *ipvsProxyFlags) bind(flags *pflag.FlagSet) {
-	flags.DurationVar(&f.period, "ipvs-sync-period", 30*time.Second, "in the mode ipvs, how often to look whether rules and the node's addresses are the same")
-	flags.DurationVar(&f.minimum, "ipvs-min-sync-period", 0, "in the mode ipvs, the least time between two changes; 0: each change at once")
-	flags.StringVar(&f.scheduler, "ipvs-scheduler", "", "in the mode ipvs, what chooses among endpoints; none: rr")
-	flags.StringSliceVar(&f.exclude, "ipvs-exclude-cidrs", nil, "in the mode ipvs, ranges whose virtual services are left alone")
-	flags.BoolVar(&f.strictARP, "ipvs-strict-arp", false, "in the mode ipvs, answer ARP for an address on the link alone that has it")
-	flags.DurationVar(&f.tcp, "ipvs-tcp-timeout", 0, "in the mode ipvs, how long idle TCP connections are kept; 0: as the kernel has it")
-	flags.DurationVar(&f.tcpFin, "ipvs-tcpfin-timeout", 0, "in the mode ipvs, how long TCP connections are kept after a FIN; 0: as the kernel has it")
-	flags.DurationVar(&f.udp, "ipvs-udp-timeout", 0, "in the mode ipvs, how long idle UDP flows are kept; 0: as the kernel has it")
+	flags.DurationVar(&f.period, "ipvs-sync-period", 30*time.Second, "ipvs mode: maximum interval between full checks of rules, virtual services and addresses")
+	flags.DurationVar(&f.minimum, "ipvs-min-sync-period", 0, "ipvs mode: minimum interval between updates; 0 applies each change immediately")
+	flags.StringVar(&f.scheduler, "ipvs-scheduler", "", "ipvs mode: load balancing algorithm (default rr)")
+	flags.StringSliceVar(&f.exclude, "ipvs-exclude-cidrs", nil, "ipvs mode: CIDRs whose virtual services are left unchanged")
+	flags.BoolVar(&f.strictARP, "ipvs-strict-arp", false, "ipvs mode: answer ARP only on the interface that has the address")
+	flags.DurationVar(&f.tcp, "ipvs-tcp-timeout", 0, "ipvs mode: how long idle TCP connections are kept; 0 keeps the kernel's setting")
+	flags.DurationVar(&f.tcpFin, "ipvs-tcpfin-timeout", 0, "ipvs mode: how long TCP connections are kept after a FIN; 0 keeps the kernel's setting")
+	flags.DurationVar(&f.udp, "ipvs-udp-timeout", 0, "ipvs mode: how long idle UDP flows are kept; 0 keeps the kernel's setting")
 }
 
 func (f *ipvsProxyFlags) set(c *cluster.ProxyConfig) (err error) {
