@@ -53,7 +53,8 @@ func (t *Tracker) Load(rules []byte) error {
 // during Load can go unnoticed; thorough counts any Load as a change to catch it.
 func (t *Tracker) Changed(thorough bool) bool {
 	now := t.stamp()
-	if !t.changed && now == t.seen && !(thorough && (t.wrote || now == stamp{})) {
+	unsure := thorough && (t.wrote || now == stamp{})
+	if !t.changed && now == t.seen && !unsure {
 		return false
 	}
 	t.seen, t.changed, t.wrote = now, false, false

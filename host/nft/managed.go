@@ -36,6 +36,10 @@ func (m *Managed) Remove() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fill = nil
+	// Reading is much cheaper than a transaction that deletes.
+	if have, err := m.table.scan(func(uint16, []byte) {}); err == nil && !have.exists {
+		return nil
+	}
 	return Remove(m.table.family, m.table.name)
 }
 

@@ -2,6 +2,7 @@ package nft
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -50,4 +51,29 @@ func (s Transport) compile(c *compiler) error {
 		&expr.Cmp{Op: expr.CmpOpEq, Register: c.next, Data: s.Value},
 	)
 	return nil
+}
+
+// RewritePort holds for TCP or UDP packets whose destination port (or source port, with Source) is
+// From, and changes it to To. Unlike NAT, it does not touch the connection's other packets.
+type RewritePort struct {
+	Protocol uint8
+	Source   bool
+	From, To uint16
+}
+
+func (s RewritePort) compile(c *compiler) error {
+	offset, checksum := uint32(2), uint32(6)
+	if s.Source {
+		offset = 0
+	}
+	if s.Protocol == unix.IPPROTO_TCP {
+		checksum = 16
+	}
+	err := errors.Join(Is(Proto, Protocol(s.Protocol)).compile(c), Transport{offset, Port(s.From)[:2]}.compile(c))
+	c.add(
+		&expr.Immediate{Register: c.next, Data: Port(s.To)[:2]},
+		&expr.Payload{OperationType: expr.PayloadWrite, SourceRegister: c.next, Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2,
+			CsumType: expr.CsumTypeInet, CsumOffset: checksum},
+	)
+	return err
 }

@@ -154,6 +154,7 @@ func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 		{Name: "pod bridge", Component: sandboxes.bridge},
 		{Name: "host ports", Component: &repair.Check{Name: "hostPort rules", Repair: sandboxes.ports.Repair, Logger: log}},
 		{Name: "host firewall", Component: openFirewall(n, log)},
+		{Name: "DNS redirect", Component: &repair.Check{Name: "DNS redirect rules", Repair: network.redirect.Repair, Logger: log}},
 		{Name: "resolvers", Component: followResolvers(n, names, log)},
 	}
 	if n.RuntimeEndpoint != "" {

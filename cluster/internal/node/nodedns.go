@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -22,18 +23,22 @@ import (
 
 // servers are the DNS listeners that run, by address.
 type servers struct {
-	dns     *dns.Server
-	log     *slog.Logger
-	running map[netip.Addr]running
+	dns      *dns.Server
+	log      *slog.Logger
+	running  map[netip.Addr]running
+	redirect *dns.Redirect
+	// redirected is set while redirect matches the running listeners.
+	redirected bool
 }
 
 type running struct {
 	cancel context.CancelFunc
 	done   chan struct{}
+	addr   netip.AddrPort
 }
 
-func newServers(d *dns.Server, log *slog.Logger) *servers {
-	return &servers{dns: d, log: log, running: map[netip.Addr]running{}}
+func newServers(d *dns.Server, redirect *dns.Redirect, log *slog.Logger) *servers {
+	return &servers{dns: d, redirect: redirect, log: log, running: map[netip.Addr]running{}}
 }
 
 // follow serves at exactly these addresses.
@@ -46,12 +51,17 @@ func (s *servers) follow(ctx context.Context, addrs []netip.Addr) error {
 			continue
 		}
 		l, err := s.dns.Listen(netip.AddrPortFrom(a, config.DNSPort))
+		if errors.Is(err, syscall.EADDRINUSE) {
+			s.log.Info("another DNS server uses port 53; redirecting cluster DNS to a free port", "address", a)
+			l, err = s.dns.Listen(netip.AddrPortFrom(a, 0))
+		}
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		r := running{cancel, make(chan struct{})}
+		r := running{cancel, make(chan struct{}), l.Addr()}
+		s.redirected = false
 		s.running[a] = r
 		go func() {
 			defer close(r.done)
@@ -65,7 +75,16 @@ func (s *servers) follow(ctx context.Context, addrs []netip.Addr) error {
 			r.cancel()
 			<-r.done
 			delete(s.running, a)
+			s.redirected = false
 		}
+	}
+	if !s.redirected && len(addrs) > 0 {
+		var listeners []netip.AddrPort
+		for _, r := range s.running {
+			listeners = append(listeners, r.addr)
+		}
+		err := s.redirect.Set(listeners)
+		s.redirected, errs = err == nil, append(errs, err)
 	}
 	return errors.Join(errs...)
 }
@@ -161,3 +180,5 @@ func followResolvers(n *config.NodeConfig, server *dns.Server, log *slog.Logger)
 		return false, err
 	}}
 }
+
+func newDNSRedirect(n *config.NodeConfig) *dns.Redirect { return dns.NewRedirect(n.Bridge + "-dns") }

@@ -48,6 +48,8 @@ type podNetwork struct {
 	notice dnsNotice
 	zone   func(string) // told the node's zone
 	log    *slog.Logger
+
+	redirect *dns.Redirect
 }
 
 // newPodNetwork watches the nodes through a factory of its own, which Run starts.
@@ -60,7 +62,7 @@ func newPodNetwork(n *config.NodeConfig, p config.Paths, client kubernetes.Inter
 	notice := dnsNotice{publish: func(ctx context.Context, text string) error {
 		return annotateNode(ctx, client, n.NodeName, addons.DNSAnnotation, text)
 	}}
-	return &podNetwork{node: n.NodeName, bridge: b, dns: server, zone: zone, log: log, nodes: nodes, routes: r, notice: notice}, nil
+	return &podNetwork{node: n.NodeName, bridge: b, dns: server, zone: zone, log: log, nodes: nodes, routes: r, notice: notice, redirect: newDNSRedirect(n)}, nil
 }
 
 // Run blocks until ctx ends.
@@ -106,7 +108,7 @@ type ownNode struct {
 
 // follow the pod CIDRs of this node until ctx ends, or the routes fail.
 func (n *podNetwork) follow(ctx context.Context, seen <-chan ownNode, routed chan error) error {
-	servers := newServers(n.dns, n.log)
+	servers := newServers(n.dns, n.redirect, n.log)
 	defer servers.stop()
 	var set []netip.Prefix
 	for {

@@ -56,5 +56,6 @@ func annotateNode(ctx context.Context, client kubernetes.Interface, node, key, t
 
 // RemovePodNetwork takes away what the pod network of a node left in the kernel.
 func RemovePodNetwork(n *config.NodeConfig, p config.Paths) error {
-	return errors.Join(hostnet.NewFirewall(n).Close(), announce.Remove(announceTable(n)), policy.Remove(policiesTable(n)), hostport.Remove(hostPortConfig(n, p)), routes.Remove(n.Bridge, n.PodCIDRs), bridge.Remove(bridgeConfig(n, p)))
+	return errors.Join(hostnet.NewFirewall(n).Close(), newDNSRedirect(n).Set(nil),
+		announce.Remove(announceTable(n)), policy.Remove(policiesTable(n)), hostport.Remove(hostPortConfig(n, p)), routes.Remove(n.Bridge, n.PodCIDRs), bridge.Remove(bridgeConfig(n, p)))
 }
