@@ -62,6 +62,10 @@ staticcheck: ## run staticcheck on the files that .ci/staticcheck-exempt does no
 	@$(GO) build -C tools/lint -o $(CACHE)/staticcheck honnef.co/go/tools/cmd/staticcheck
 	@.ci/staticcheck $(CACHE)/staticcheck $(TAGS) $(LAUNCHER_TAGS) $(DIR)
 
+.PHONY: docs
+docs: ## regenerate the command, settings and component references
+	@SKIFF_WRITE_DOCS=1 $(GO) test -count=1 -vet=off -tags $(TAGS) -run 'Reference$$|^TestComponentsDoc$$' ./cmd/internal/cli ./cmd/internal/components ./cluster/internal/settings
+
 .PHONY: format
 format:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "run gofmt -w on:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
@@ -172,8 +176,9 @@ conformance-page: ## regenerate docs/conformance.md from the stored results
 	@cd test/upstream && $(GO) run ./conformance page $(subst test/upstream/,,$(subst docs/,../../docs/,$(RESULTS)))
 
 .PHONY: conformance-first-light
-conformance-first-light: conformance-tools ## run the Conformance tests listed in test/upstream/first-light.txt and ci.txt (root)
-	@$(CONFORMANCE) -out $(CACHE)/results/first-light -parallel '$(PARALLEL)' -list test/upstream/first-light.txt -list test/upstream/ci.txt | $(KEEP)
+conformance-first-light: conformance-tools ## run the upstream tests listed in test/upstream/first-light.txt, ci.txt and regressions.txt (root)
+	@$(CONFORMANCE) -out $(CACHE)/results/first-light -parallel '$(PARALLEL)' -list test/upstream/first-light.txt -list test/upstream/ci.txt \
+		-labels 'Conformance || sig-cli' -list test/upstream/regressions.txt | $(KEEP)
 
 .PHONY: critest
 critest: build ## run critest on the container runtime and update docs/critest.md (root; FOCUS=regex, PARALLEL=n)

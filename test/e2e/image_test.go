@@ -4,6 +4,8 @@ import (
 	"archive/tar"
 	"bytes"
 	"io"
+	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -17,6 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/skiff-k8s/skiff/host/netlink"
 )
 
 // busybox is Debian's busybox-static, which .ci/host installs.
@@ -92,7 +96,18 @@ func (c *cluster) images(t testing.TB) string {
 }
 
 func TestImages(t *testing.T) {
-	server := httptest.NewServer(registry.New())
+	binaries(t)
+	// A registry on loopback would work without the flag.
+	address, err := netlink.DefaultAddress()
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener, err := net.Listen("tcp", net.JoinHostPort(address.String(), "0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: registry.New()}}
+	server.Start()
 	defer server.Close()
 	host := strings.TrimPrefix(server.URL, "http://")
 	c := upWith(t, "--plain-http-registry", host)

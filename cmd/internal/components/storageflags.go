@@ -16,7 +16,7 @@ import (
 // storageFlags say where an API server keeps what it serves.
 type storageFlags struct {
 	dataDir  string
-	external ExternalEtcd
+	external externalEtcd
 	compact  time.Duration
 	eventTTL time.Duration
 }
@@ -34,7 +34,7 @@ var storageAccepted = []others{
 
 func (s *storageFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&s.dataDir, "etcd-data-dir", "", "data directory of an embedded etcd, instead of --etcd-servers (specific to skiff)")
-	s.external.Bind(flags)
+	s.external.bind(flags)
 	flags.DurationVar(&s.compact, "etcd-compaction-interval", 5*time.Minute, "interval between etcd compactions; 0 disables them")
 	flags.DurationVar(&s.eventTTL, "event-ttl", time.Hour, "how long Events are retained after their last update")
 }
@@ -48,7 +48,7 @@ func (s *storageFlags) config() (cluster.StoreConfig, error) {
 		c.CompactInterval = -1
 	}
 	var err error
-	if c.External, err = s.external.Config(); err != nil {
+	if c.External, err = s.external.config(); err != nil {
 		return c, err
 	}
 	switch {
@@ -68,14 +68,14 @@ func (s *storageFlags) config() (cluster.StoreConfig, error) {
 	return c, nil
 }
 
-// ExternalEtcd are upstream's flags of an etcd that runs elsewhere.
-type ExternalEtcd struct {
+// externalEtcd are upstream's flags of an etcd that runs elsewhere.
+type externalEtcd struct {
 	e cluster.ExternalEtcd
 }
 
 const defaultPrefix = "/registry"
 
-func (x *ExternalEtcd) Bind(flags *pflag.FlagSet) {
+func (x *externalEtcd) bind(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&x.e.Servers, "etcd-servers", nil, "URLs of external etcd members, or of kine")
 	flags.StringVar(&x.e.CAFile, "etcd-cafile", "", "CA bundle for external etcd (default the host's trusted roots)")
 	flags.StringVar(&x.e.CertFile, "etcd-certfile", "", "client certificate for external etcd")
@@ -83,8 +83,8 @@ func (x *ExternalEtcd) Bind(flags *pflag.FlagSet) {
 	flags.StringVar(&x.e.Prefix, "etcd-prefix", defaultPrefix, "prefix of all keys in external etcd")
 }
 
-// Config is nil when no such etcd was named.
-func (x *ExternalEtcd) Config() (*cluster.ExternalEtcd, error) {
+// config is nil when no such etcd was named.
+func (x *externalEtcd) config() (*cluster.ExternalEtcd, error) {
 	e := x.e
 	if "/"+strings.Trim(e.Prefix, "/") == defaultPrefix {
 		e.Prefix = ""

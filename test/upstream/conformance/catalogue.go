@@ -20,15 +20,15 @@ type spec struct {
 	slow  bool
 }
 
-// catalogue asks the suite for all its Conformance tests by a dry run.
-func catalogue(e2e string) ([]spec, error) {
+// catalogue asks the suite for the tests that match a label filter, by a dry run.
+func catalogue(e2e, labels string) ([]spec, error) {
 	dir, err := os.MkdirTemp("", "conformance-catalogue-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
 	report := filepath.Join(dir, "dry-run.json")
-	cmd := exec.Command(e2e, "--ginkgo.dry-run", "--ginkgo.no-color", "--ginkgo.silence-skips", "--ginkgo.label-filter=Conformance", "--ginkgo.json-report="+report)
+	cmd := exec.Command(e2e, "--ginkgo.dry-run", "--ginkgo.no-color", "--ginkgo.silence-skips", "--ginkgo.label-filter="+labels, "--ginkgo.json-report="+report)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("list the suite's tests (%s): %w\n%s", filepath.Base(e2e), err, lastLines(string(out), 5))
@@ -93,9 +93,10 @@ func sigOf(name string) (string, error) {
 
 // choice says which tests a run is for; all that is set must hold.
 type choice struct {
-	sig   string // with or without sig-
-	focus string // a regular expression
-	names []string
+	sig    string // with or without sig-
+	labels string // a Ginkgo label filter
+	focus  string // a regular expression
+	names  []string
 }
 
 // of returns the chosen tests in the catalogue's order.

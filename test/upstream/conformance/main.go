@@ -97,6 +97,7 @@ func parseRun(args []string) (options, error) {
 	flags.StringVar(&cache, "cache", "", "directory of e2e.test, ginkgo, registry and images")
 	flags.StringVar(&o.out, "out", "", "directory for JUnit and logs; replaced")
 	flags.StringVar(&o.choice.sig, "sig", "", "only tests of this SIG")
+	flags.StringVar(&o.choice.labels, "labels", "Conformance", "Ginkgo label filter of the tests to choose from")
 	flags.StringVar(&o.choice.focus, "focus", "", "only tests whose name matches this regular expression")
 	flags.Func("list", "only tests that this file names, one a line; may be given several times", func(path string) error {
 		names, err := readNames(path)

@@ -22,7 +22,7 @@ var registries = []string{"registry.k8s.io"}
 
 // run is the whole of a run, in namespaces of its own.
 func run(ctx context.Context, o options) (exitCode int, err error) {
-	all, err := catalogue(o.e2e)
+	all, err := catalogue(o.e2e, o.choice.labels)
 	if err != nil {
 		return 1, err
 	}
