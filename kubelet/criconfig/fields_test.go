@@ -45,7 +45,7 @@ func TestFieldsReachTheRuntime(t *testing.T) {
 		{`resources: {limits: {memory: 4096}}`, `"memory_limit_in_bytes":4096`, `"memory_limit_in_bytes":4096`},
 		{`securityContext: {supplementalGroupsPolicy: Strict}`, `"supplemental_groups_policy":1`, `"supplemental_groups_policy":1`},
 		{`overhead: {memory: 8192}`, `"memory_limit_in_bytes":8192`, ""},
-		{`containers: [{resources: {limits: {cpu: 1T}}}]`, "", `"cpu_quota":13743895347200,"cpu_shares":262144`},
+		{`containers: [{resources: {limits: {cpu: 1E}}}]`, "", `"cpu_quota":13743895347200,"cpu_shares":262144`},
 		{`dnsConfig: {options: [{name: edns0}, {name: ndots, value: "2"}]}`, `"options":["ndots:2","edns0"]`, ""},
 	} {
 		sandbox, container := requests(t, node(), tc.spec, Attempt{})

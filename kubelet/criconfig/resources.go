@@ -10,6 +10,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/api/podfit"
 	"github.com/skiff-k8s/skiff/host/cgroup"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 )
 
 const (
@@ -45,12 +46,12 @@ func quantity(l corev1.ResourceList, name corev1.ResourceName) *resource.Quantit
 
 // linuxResources: a missing request means the limit.
 func linuxResources(n *Node, request *resource.Quantity, limits corev1.ResourceList) *runtimeapi.LinuxContainerResources {
-	cpu := limits.Cpu().MilliValue()
+	cpu := saturate.Quantity(*limits.Cpu(), resource.Milli)
 	ask := cpu
 	if request != nil {
 		ask = request.MilliValue()
 	}
-	r := &runtimeapi.LinuxContainerResources{CpuShares: Shares(ask), MemoryLimitInBytes: limits.Memory().Value()}
+	r := &runtimeapi.LinuxContainerResources{CpuShares: Shares(ask), MemoryLimitInBytes: saturate.Quantity(*limits.Memory(), 0)}
 	if n.CPUQuota {
 		r.CpuPeriod, r.CpuQuota = quotaPeriod, Quota(cpu)
 	}
@@ -194,10 +195,10 @@ func PodLimits(pod *corev1.Pod, quota bool, pids int64) cgroup.Limits {
 		memAll = memAll || !r.Limits.Memory().IsZero()
 	}
 	if cpuAll && quota {
-		l.CPUQuota, l.CPUPeriod = Quota(limits.Cpu().MilliValue()), quotaPeriod
+		l.CPUQuota, l.CPUPeriod = Quota(saturate.Quantity(*limits.Cpu(), resource.Milli)), quotaPeriod
 	}
 	if memAll {
-		l.MemoryBytes = limits.Memory().Value()
+		l.MemoryBytes = saturate.Quantity(*limits.Memory(), 0)
 	}
 	return l
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/skiff-k8s/skiff/api/podfit"
 	"github.com/skiff-k8s/skiff/internal/fstree"
 	"github.com/skiff-k8s/skiff/internal/panics"
+	"github.com/skiff-k8s/skiff/internal/saturate"
 	"github.com/skiff-k8s/skiff/kubelet/criconfig"
 )
 
@@ -57,13 +58,13 @@ func limitsDisk(p *corev1.Pod) bool {
 // overLimit returns upstream's message for the first limit that a pod exceeds, or "".
 func overLimit(p *corev1.Pod, use storageUse) string {
 	exceeds := func(used uint64, limit *resource.Quantity) bool {
-		return limit != nil && limit.Sign() > 0 && limit.Cmp(quantityOf(used)) < 0
+		return limit.Sign() > 0 && used > uint64(saturate.Quantity(*limit, 0))
 	}
 	for _, v := range p.Spec.Volumes {
 		if v.EmptyDir == nil || v.EmptyDir.SizeLimit == nil {
 			continue
 		}
-		// A copy, because comparing and printing modify a quantity and the pod is shared.
+		// A copy, because printing modifies a quantity and the pod is shared.
 		if limit := v.EmptyDir.SizeLimit.DeepCopy(); exceeds(use.emptyDirs[v.Name], &limit) {
 			return fmt.Sprintf("Usage of EmptyDir volume %q exceeds the limit %q. ", v.Name, &limit)
 		}

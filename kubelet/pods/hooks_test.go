@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/skiff-k8s/skiff/kubelet/internal/fakecri"
@@ -26,7 +27,13 @@ func TestPodIsNotReadyDuringPostStart(t *testing.T) {
 	})
 	h.create(podOf(t, "p", `containers: [{lifecycle: {postStart: {exec: {command: [warm-up]}}}}]`))
 	h.waitPod("p", "ready", ready)
-	if n := h.rt.Calls("ExecSync"); n != 1 {
+	h.rt.AddImage("img:2", nil, "")
+	p := h.get("p")
+	p.Spec.Containers[0].Image = "img:2"
+	_, err := h.client.CoreV1().Pods("ns").Update(t.Context(), p, metav1.UpdateOptions{})
+	must(t, err)
+	h.waitPod("p", "ready with the new image", func(p *corev1.Pod) bool { return ready(p) && p.Status.ContainerStatuses[0].RestartCount == 1 })
+	if n := h.rt.Calls("ExecSync"); n != 2 {
 		t.Errorf("the hook ran %d times", n)
 	}
 }

@@ -1,6 +1,7 @@
 package pods
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
 // faultyRecorder panics on one event reason of the pod "bad" while failing is set.
@@ -24,6 +26,27 @@ func (r faultyRecorder) Event(object runtime.Object, kind, reason, message strin
 		panic("injected")
 	}
 	r.EventRecorder.Event(object, kind, reason, message)
+}
+
+func TestUnreadableContainerDoesNotHideOtherPods(t *testing.T) {
+	h := newHarness(t, newPod("a", nil), newPod("b", nil))
+	h.start()
+	h.waitPod("a", "ready", ready)
+	h.waitPod("b", "ready", ready)
+	h.stop()
+	id := h.rt.Containers("c")[0].ID
+	h.rt.Set(func() {
+		h.rt.Fail = func(_ string, req any) error {
+			if r, ok := req.(*runtimeapi.ContainerStatusRequest); ok && r.ContainerId == id {
+				return errors.New("corrupt record")
+			}
+			return nil
+		}
+	})
+	h.start()
+	if all, err := h.m.cfg.CRI.Pods(t.Context()); err != nil || len(all) != 2 {
+		t.Errorf("listed %d pods: %v", len(all), err)
+	}
 }
 
 func TestPanicAffectsOnePodAndIsRetried(t *testing.T) {

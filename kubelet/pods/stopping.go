@@ -71,8 +71,14 @@ func (w *worker) serve(ctx context.Context, replaced []kill) (time.Time, error) 
 	}
 	pod = w.resize.granted.with(pod)
 	w.setProbes(pod, rt, ending)
-	// Once the API server has seen an exit that the restart policy makes final, it rejects the
-	// status of the replacement.
+	w.publishStopping(pod, rt, replaced)
+	w.m.cfg.Objects.Register(pod)
+	return w.m.cfg.Volumes.Setup(ctx, pod)
+}
+
+// publishStopping publishes the status, unless a container that is being replaced shows an exit
+// that its restart policy makes final: the API server would then reject the replacement's status.
+func (w *worker) publishStopping(pod *corev1.Pod, rt *cri.Pod, replaced []kill) {
 	exitLooksFinal := func(k kill) bool {
 		run := rt.Find(k.Container.Name)
 		return run != nil && run.State == cri.StateExited && !restartsAfter(pod, k.Container, run.ExitCode)
@@ -80,8 +86,6 @@ func (w *worker) serve(ctx context.Context, replaced []kill) (time.Time, error) 
 	if !slices.ContainsFunc(replaced, exitLooksFinal) {
 		w.publishLive(pod, w.makeStatus(pod, rt, false))
 	}
-	w.m.cfg.Objects.Register(pod)
-	return w.m.cfg.Volumes.Setup(ctx, pod)
 }
 
 // stopPod is killPod for a pod that is served until its containers exit.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -177,6 +178,12 @@ func (w *worker) execute(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, a ac
 			return true, err
 		}
 	}
+	if slices.ContainsFunc(a.Kill, hasPostStart) {
+		// The pod must not stay ready while the replacement runs its hook.
+		if now, err := w.m.cfg.CRI.PodStatus(ctx, w.uid); err == nil {
+			w.publishStopping(pod, now, a.Kill)
+		}
+	}
 	if len(a.Update) > 0 && !a.KillPod {
 		acted = true
 		if err := w.applyResizes(ctx, pod, a.Update); err != nil {
@@ -230,6 +237,10 @@ func (w *worker) execute(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, a ac
 		}
 	}
 	return acted, s.err
+}
+
+func hasPostStart(k kill) bool {
+	return k.Container.Lifecycle != nil && k.Container.Lifecycle.PostStart != nil
 }
 
 // resetAll ends and removes containers so that the pod begins anew. Pods that do so
