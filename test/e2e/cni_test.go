@@ -79,9 +79,10 @@ func TestCNI(t *testing.T) {
 
 	// A configuration that does not work is for new pods, and its words are in their events.
 	write("nonesuch")
-	apply(pod("two", ""))
+	// The node may turn NotReady before or after the pod arrives, so the pod tolerates that.
+	apply(strings.Replace(pod("two", ""), `"spec":{`, `"spec":{"tolerations":[{"operator":"Exists"}],`, 1))
 	eventually(t, time.Minute, "the pod's events say which plugin is missing", func() error {
-		out, err := c.try("get", "events", "--field-selector=involvedObject.name=two,reason=FailedCreatePodSandBox", "-o", "jsonpath={.items[*].message}")
+		out, err := c.try("get", "events", "--field-selector=involvedObject.name=two,type=Warning", "-o", "jsonpath={.items[*].message}")
 		if err == nil && (!strings.Contains(out, "nonesuch") || !strings.Contains(out, plugins)) {
 			err = fmt.Errorf("events are %q", out)
 		}

@@ -46,6 +46,7 @@ func annotations(t *testing.T, level string, write func(req *http.Request)) map[
 	if err := json.Unmarshal(text, &ev); err != nil {
 		t.Fatalf("%v in %s", err, text)
 	}
+	delete(ev.Annotations, "apiserver.latency.k8s.io/total") // only slow requests have it
 	return ev.Annotations
 }
 
