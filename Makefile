@@ -41,8 +41,12 @@ bin/kubectl:
 host: ## install the packages needed to build and test (Debian, root)
 	@.ci/host
 
+.PHONY: build-host
+build-host:
+	@.ci/host build
+
 .PHONY: up
-up: host build ## build and start a one-node cluster on this host
+up: build-host build ## build and start a one-node cluster on this host
 	@bin/skiff up --detach
 
 .PHONY: down
@@ -134,7 +138,7 @@ FUZZTIME ?= 2m
 FUZZ     ?= .
 .PHONY: fuzz
 fuzz: embedded ## run every fuzz target (FUZZTIME=2m, FUZZ=regex)
-	@GO=$(GO) .ci/fuzz '$(value FUZZ)' -vet=off -tags $(TAGS) -fuzztime $(FUZZTIME)
+	@GO=$(GO) .ci/fuzz '$(value FUZZ)' $(FUZZTIME) -vet=off -tags $(TAGS)
 
 .PHONY: compat-record
 compat-record: $(RELEASE_DIR)/bin/skiff ## record the Go API, commands and flags of RELEASE in test/compat/testdata

@@ -14,8 +14,8 @@ LAUNCHER_TAGS := seccomp,netgo,osusergo,runc_nocriu
 
 # Packs what was built; the sum goes first, so that it never names an older program.
 define pack
-gzip -9 -n -c $(@:.gz=.tmp) > $@.new && rm $(@:.gz=.tmp)
-sha256sum < $@.new | cut -c1-16 > $(@:.gz=.sum) && mv $@.new $@
+@gzip -9 -n -c $(@:.gz=.tmp) > $@.new && rm $(@:.gz=.tmp)
+@sha256sum < $@.new | cut -c1-16 > $(@:.gz=.sum) && mv $@.new $@
 endef
 
 .PHONY: embedded
@@ -24,13 +24,16 @@ embedded: $(EMBED)/launcher.gz $(EMBED)/monitor.gz $(EMBED)/hello.gz
 # libcontainer enters namespaces from C; libseccomp compiles the filters.
 $(EMBED)/launcher.gz: $(LAUNCHER_GO) go.mod go.sum
 	@test -e /usr/include/seccomp.h || { echo "libseccomp's headers are missing: apt-get install libseccomp-dev" >&2; exit 1; }
-	CGO_ENABLED=1 go build -trimpath -buildvcs=false -tags $(LAUNCHER_TAGS) -ldflags '-s -w -extldflags "-static"' -o $(@:.gz=.tmp) ./containers/launcher
+	@echo "building the container launcher"
+	@CGO_ENABLED=1 go build -trimpath -buildvcs=false -tags $(LAUNCHER_TAGS) -ldflags '-s -w -extldflags "-static"' -o $(@:.gz=.tmp) ./containers/launcher
 	$(pack)
 
 $(EMBED)/monitor.gz: $(MONITOR_C) $(MONITOR_H)
-	$(CC) $(MONITOR_CFLAGS) -static -s -Wl,--gc-sections -o $(@:.gz=.tmp) $(MONITOR_C)
+	@echo "building the container monitor"
+	@$(CC) $(MONITOR_CFLAGS) -static -s -Wl,--gc-sections -o $(@:.gz=.tmp) $(MONITOR_C)
 	$(pack)
 
 $(EMBED)/hello.gz: $(HELLO_GO) go.mod
-	CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w' -o $(@:.gz=.tmp) ./cmd/hello
+	@echo "building the hello image"
+	@CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w' -o $(@:.gz=.tmp) ./cmd/hello
 	$(pack)

@@ -45,7 +45,7 @@ func shellBlocks(t *testing.T, page, heading string) string {
 // hung. make treats the host's packages and the binaries as up to date.
 const documentedShell = `
 [ -z "$(ls -A /var/lib/skiff)" ] || { echo "/var/lib/skiff is not isolated" >&2; exit 1; }
-make() { command make -o host -o build "$@"; }
+make() { command make -o build-host -o build "$@"; }
 export -f make
 timeout 10m bash -eux -o pipefail -c "$1"
 status=$?
