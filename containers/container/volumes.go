@@ -3,12 +3,12 @@ package container
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/skiff-k8s/skiff/containers/internal/diskspace"
 	"github.com/skiff-k8s/skiff/internal/fstree"
 )
 
@@ -30,8 +30,9 @@ func CopyVolume(rootfs, path, dir string) error {
 		return fmt.Errorf("open volume %s of the image: %w", path, err)
 	}
 	defer from.Close()
+	space := diskspace.NewGuard(dir)
 	err = fstree.Walk(fstree.ProcPath(from), func(e *fstree.Entry) error {
-		return copyEntry(e, filepath.Join(dir, filepath.Join(e.Names...)))
+		return copyEntry(space, e, filepath.Join(dir, filepath.Join(e.Names...)))
 	})
 	if err != nil {
 		return fmt.Errorf("copy volume %s of the image: %w", path, err)
@@ -39,7 +40,10 @@ func CopyVolume(rootfs, path, dir string) error {
 	return nil
 }
 
-func copyEntry(e *fstree.Entry, to string) error {
+func copyEntry(space *diskspace.Guard, e *fstree.Entry, to string) error {
+	if err := space.AddEntry(); err != nil {
+		return err
+	}
 	st := &e.Stat
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFDIR:
@@ -57,7 +61,7 @@ func copyEntry(e *fstree.Entry, to string) error {
 		}
 		return os.Lchown(to, int(st.Uid), int(st.Gid))
 	case unix.S_IFREG:
-		if err := copyFile(fstree.ProcPath(e.Handle), to); err != nil {
+		if err := copyFile(space, fstree.ProcPath(e.Handle), to); err != nil {
 			return err
 		}
 	default:
@@ -69,7 +73,7 @@ func copyEntry(e *fstree.Entry, to string) error {
 	return unix.Chmod(to, st.Mode&0o7777)
 }
 
-func copyFile(from, to string) error {
+func copyFile(space *diskspace.Guard, from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
@@ -79,7 +83,7 @@ func copyFile(from, to string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(out, in)
+	_, err = space.Copy(out, in)
 	if cerr := out.Close(); err == nil {
 		err = cerr
 	}

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path"
+
+	"github.com/skiff-k8s/skiff/containers/internal/diskspace"
 )
 
 const (
@@ -61,7 +63,7 @@ func expand(ctx context.Context, f *os.File, tmp string) (*os.File, error) {
 	}
 	defer context.AfterFunc(ctx, func() { _ = out.Close() })()
 	if err = os.Remove(out.Name()); err == nil {
-		_, err = io.Copy(io.NewOffsetWriter(out, 0), in)
+		_, err = diskspace.NewGuard(tmp).Copy(io.NewOffsetWriter(out, 0), in)
 	}
 	if err != nil {
 		_ = out.Close()

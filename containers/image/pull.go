@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/skiff-k8s/skiff/containers/internal/diskspace"
 	"github.com/skiff-k8s/skiff/internal/atomicfile"
 )
 
@@ -197,10 +198,10 @@ func (s *Store) pullFrom(ctx context.Context, ref, src name.Reference, auth Auth
 	digests := []string{repository + "@" + desc.Digest.String()}
 	var blobs []string
 	var mu sync.Mutex
-	unpacked := false
+	discard := false
 	defer func() {
 		for _, b := range blobs {
-			if err := s.fetcher.done(b, unpacked); err != nil {
+			if err := s.fetcher.done(b, discard); err != nil {
 				s.cfg.Logger.Warn("layer blob not removed", "path", b, "err", err)
 			}
 		}
@@ -228,7 +229,7 @@ func (s *Store) pullFrom(ctx context.Context, ref, src name.Reference, auth Auth
 			return decompress(f)
 		}, nil
 	})
-	unpacked = err == nil
+	discard = err == nil || errors.Is(err, diskspace.ErrNearlyFull)
 	return out, err
 }
 
@@ -267,7 +268,7 @@ func (f *fetcher) stage(ctx context.Context, registry string, l v1.Layer, unpack
 	}
 	defer func() { _ = in.Close() }()
 	err = atomicfile.Fill(path, 0o600, atomicfile.Durable, func(w io.Writer) error {
-		_, err := io.Copy(w, in)
+		_, err := diskspace.NewGuard(f.dir).Copy(w, in)
 		return err
 	})
 	if err != nil {

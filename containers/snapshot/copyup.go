@@ -3,15 +3,16 @@ package snapshot
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/containers/internal/diskspace"
 )
 
 // copyUp copies a regular file or link of a lower layer into an open directory.
-func copyUp(src string, dirFD int, base string) (int64, error) {
+func copyUp(space *diskspace.Guard, src string, dirFD int, base string) (int64, error) {
 	st, err := os.Lstat(src)
 	if err != nil {
 		return 0, err
@@ -39,7 +40,7 @@ func copyUp(src string, dirFD int, base string) (int64, error) {
 		return 0, fmt.Errorf("create file: %w", err)
 	}
 	out := os.NewFile(uintptr(fd), base)
-	n, err := io.Copy(out, in)
+	n, err := space.Copy(out, in)
 	if cerr := out.Close(); err == nil {
 		err = cerr
 	}

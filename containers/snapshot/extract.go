@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/containers/internal/diskspace"
 )
 
 const (
@@ -29,6 +31,7 @@ type usage struct{ size, inodes int64 }
 type extractor struct {
 	tree  *tree
 	usage usage
+	space *diskspace.Guard
 
 	dirFD   int // the directory of the last entry, often the next one's too
 	dirPath string
@@ -43,7 +46,7 @@ func extract(r io.Reader, root string, lower []string) (usage, error) {
 		return usage{}, err
 	}
 	defer t.close()
-	x := &extractor{tree: t, dirFD: -1}
+	x := &extractor{tree: t, space: diskspace.NewGuard(root), dirFD: -1}
 	defer func() { _ = x.closeDir() }()
 	tr := tar.NewReader(r)
 	for {
@@ -67,6 +70,9 @@ func (x *extractor) entry(h *tar.Header, r io.Reader) error {
 	}
 	if len(h.Name) > unix.PathMax || len(h.Linkname) > unix.PathMax {
 		return unix.ENAMETOOLONG
+	}
+	if err := x.space.AddEntry(); err != nil {
+		return err
 	}
 	// As rooted: leading slashes and ".." at the top mean the top.
 	name := strings.TrimPrefix(path.Clean("/"+h.Name), "/")
@@ -187,7 +193,7 @@ func (x *extractor) file(base string, r io.Reader) error {
 		return fmt.Errorf("create file: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), base)
-	_, err = io.Copy(f, r)
+	_, err = x.space.Copy(f, r)
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
@@ -220,7 +226,7 @@ func (x *extractor) hardLink(parent, base string, h *tar.Header) error {
 		if target.layer == ownLayer {
 			return unix.Linkat(dirFD, name, x.dirFD, base, 0)
 		}
-		n, err := copyUp(procPath(dirFD, name), x.dirFD, base)
+		n, err := copyUp(x.space, procPath(dirFD, name), x.dirFD, base)
 		x.usage.size += n
 		x.usage.inodes++
 		return err
@@ -294,6 +300,9 @@ func (x *extractor) imply(dir string) error {
 	}
 	if n.layer == ownLayer {
 		return fmt.Errorf("%s: %w", dir, unix.ENOTDIR)
+	}
+	if err := x.space.AddEntry(); err != nil {
+		return err
 	}
 	if err := x.node(parent, base, &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755}, nil); err != nil {
 		return err
