@@ -11,6 +11,10 @@ import (
 	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
+// maxResponse is what the kubelet accepts for a list. The list of sandboxes carries up to 256 KiB
+// of annotations for each, and no pod is managed properly while it fails.
+const maxResponse = 128 << 20
+
 // newServer returns a gRPC server on which a panic fails only the call that caused it.
 func newServer(log *slog.Logger) *grpc.Server {
 	call := func(f func() error) error {
@@ -20,7 +24,7 @@ func newServer(log *slog.Logger) *grpc.Server {
 		}
 		return err
 	}
-	return grpc.NewServer(grpc.MaxRecvMsgSize(16<<20), grpc.MaxSendMsgSize(16<<20+1<<16),
+	return grpc.NewServer(grpc.MaxRecvMsgSize(16<<20), grpc.MaxSendMsgSize(maxResponse),
 		grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (resp any, err error) {
 			err = call(func() (err error) {
 				resp, err = handle(ctx, req)

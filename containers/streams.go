@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -115,7 +116,7 @@ func (s *streamServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 func (s *streamServer) serveStream(w http.ResponseWriter, req *http.Request, pending any) {
-	session := streamSession{server: s, connected: req.Context()}
+	session := streamSession{server: s, connected: req.Context(), streams: upgrade.LimitStreams(w, req, maxStreams), forwards: new(atomic.Int32)}
 	switch x := pending.(type) {
 	case *runtimeapi.ExecRequest:
 		remotecommand.ServeExec(w, req, session, "", "", x.GetContainerId(), x.GetCmd(),
@@ -301,6 +302,9 @@ func (r *Runtime) PortForward(_ context.Context, req *runtimeapi.PortForwardRequ
 	}
 	if rec := s.record(); !rec.Ready {
 		return nil, status.Errorf(codes.FailedPrecondition, "sandbox %s is not ready", rec.ID)
+	}
+	if len(req.GetPort()) > maxForwards {
+		return nil, status.Error(codes.InvalidArgument, errTooManyForwards.Error())
 	}
 	url, err := r.streams.url("portforward", req)
 	return &runtimeapi.PortForwardResponse{Url: url}, err

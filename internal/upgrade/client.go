@@ -46,6 +46,7 @@ type hijacker struct {
 	gone        func()
 	conn        net.Conn
 	limitResize bool
+	streams     *StreamLimiter // nil: no limit
 }
 
 func (j *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
@@ -58,6 +59,9 @@ func (j *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	in := io.MultiReader(bytes.NewReader(early), conn)
 	if j.limitResize {
 		in = &resizeLimiter{in: in}
+	}
+	if j.streams != nil {
+		j.streams.in, in = in, j.streams
 	}
 	j.conn = &clientConn{Conn: conn, in: in, gone: j.gone}
 	return j.conn, bufio.NewReadWriter(bufio.NewReader(j.conn), bufio.NewWriter(j.conn)), nil
