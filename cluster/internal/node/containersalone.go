@@ -43,25 +43,26 @@ func (c ContainersConfig) hostPorts() hostport.Config {
 
 // runtime composes what runs sandboxes: the network as its last run left it, below the
 // same root as the runtime.
-func (c ContainersConfig) runtime() (containers.Config, *bridge.Bridge, error) {
+func (c ContainersConfig) runtime() (containers.Config, sandboxNetwork, error) {
 	br, err := bridge.New(c.bridge())
 	if err != nil {
-		return containers.Config{}, nil, err
+		return containers.Config{}, sandboxNetwork{}, err
 	}
 	ports, err := hostport.New(c.hostPorts())
 	if err != nil {
-		return containers.Config{}, nil, err
+		return containers.Config{}, sandboxNetwork{}, err
 	}
+	network := sandboxNetwork{bridge: br, ports: ports}
 	return containers.Config{
-		RootDir: c.Root, SocketPath: c.Socket, CgroupRoot: c.CgroupRoot, Network: sandboxNetwork{bridge: br, ports: ports},
+		RootDir: c.Root, SocketPath: c.Socket, CgroupRoot: c.CgroupRoot, Network: network,
 		Registries: c.Registries, RuntimeHandlers: c.RuntimeHandlers, Logger: c.Logger,
-	}, br, nil
+	}, network, nil
 }
 
 // RunContainers serves CRI alone until ctx ends. Containers go on.
 func RunContainers(ctx context.Context, c ContainersConfig) error {
 	syscall.Umask(0o022) // volumes' files get their modes from us
-	cfg, br, err := c.runtime()
+	cfg, network, err := c.runtime()
 	if err != nil {
 		return err
 	}
@@ -69,11 +70,14 @@ func RunContainers(ctx context.Context, c ContainersConfig) error {
 	if err != nil {
 		return err
 	}
-	if err := br.SetPodCIDRs(c.PodCIDRs); err != nil {
+	if err := network.bridge.SetPodCIDRs(c.PodCIDRs); err != nil {
 		return fmt.Errorf("set up the sandboxes' network: %w", err)
 	}
 	group := component.NewGroup(c.Logger)
 	group.Add(component.Member{Name: "containers", Component: cri})
+	for _, m := range network.repairs(c.Logger) {
+		group.Add(m)
+	}
 	group.Add(serving.Trim())
 	return group.Run(ctx)
 }

@@ -151,12 +151,11 @@ func newPodNode(n *config.NodeConfig, p config.Paths, creds *admin.NodeCredentia
 	}
 	members := []component.Member{
 		sendEvents,
-		{Name: "pod bridge", Component: sandboxes.bridge},
-		{Name: "host ports", Component: &repair.Check{Name: "hostPort rules", Repair: sandboxes.ports.Repair, Logger: log}},
 		{Name: "host firewall", Component: openFirewall(n, log)},
 		{Name: "DNS redirect", Component: &repair.Check{Name: "DNS redirect rules", Repair: network.redirect.Repair, Logger: log}},
 		{Name: "resolvers", Component: followResolvers(n, names, log)},
 	}
+	members = append(members, sandboxes.repairs(log)...)
 	if n.RuntimeEndpoint != "" {
 		members = append(members, component.Member{Name: "CNI configuration", Component: newRuntimeCNI(n, p, sandboxes.bridge, log.With("component", "network"))})
 	} else {

@@ -11,7 +11,9 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
+	"github.com/skiff-k8s/skiff/component"
 	"github.com/skiff-k8s/skiff/containers"
+	"github.com/skiff-k8s/skiff/internal/repair"
 	"github.com/skiff-k8s/skiff/network/bridge"
 	"github.com/skiff-k8s/skiff/network/cni"
 	"github.com/skiff-k8s/skiff/network/hostport"
@@ -50,6 +52,14 @@ func newSandboxNetwork(n *config.NodeConfig, p config.Paths, log *slog.Logger) (
 	}
 	network.ports, err = hostport.New(hostPortConfig(n, p))
 	return network, err
+}
+
+// repairs returns the members that restore the bridge and the host ports.
+func (n sandboxNetwork) repairs(log *slog.Logger) []component.Member {
+	return []component.Member{
+		{Name: "pod bridge", Background: true, Component: n.bridge},
+		{Name: "host ports", Background: true, Component: &repair.Check{Name: "hostPort rules", Repair: n.ports.Repair, Logger: log}},
+	}
 }
 
 // usesPlugins tells who a new sandbox is attached by.
