@@ -18,6 +18,11 @@ import (
 // settle gives a new cluster ranges and ports that nobody on this host has; of one that is
 // there it finds out whether another that runs is in its way. It returns what others have.
 func settle(c *config.Config, o UpOptions, fresh, running bool) ([]hostnet.Claim, error) {
+	if !running {
+		if err := hostnet.CheckProxyMode(c, o.Dir); err != nil {
+			return nil, err
+		}
+	}
 	if !fresh {
 		if !running {
 			if err := inTheWay(c, o.Dir); err != nil {
