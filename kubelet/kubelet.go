@@ -392,7 +392,8 @@ func restrict(dir string) error {
 
 // criNode gathers what CRI configurations need to know of the node.
 func (k *Kubelet) criNode(memory int64, cgroupV2 bool) func() *criconfig.Node {
-	sizes := hugePageSizes()
+	// On cgroup v2 the sizes show only in the cgroup of all pods, which Run creates.
+	sizes := sync.OnceValue(func() []string { return hugePageSizes(k.cfg.CgroupMount, k.cfg.CgroupRoot) })
 	return func() *criconfig.Node {
 		rro := false
 		for _, h := range k.node.RuntimeConditions().Handlers {
@@ -401,7 +402,7 @@ func (k *Kubelet) criNode(memory int64, cgroupV2 bool) func() *criconfig.Node {
 		return &criconfig.Node{
 			PodLogsDir: k.cfg.PodLogsDir, SeccompDir: filepath.Join(k.cfg.RootDir, "seccomp"), CgroupParent: k.cfg.CgroupRoot,
 			ClusterDNS: k.cfg.ClusterDNS, ClusterDomain: k.cfg.ClusterDomain, HostDNS: k.hostDNS(), MemoryCapacity: memory,
-			HugePageSizes: sizes, CPUQuota: true, RecursiveReadOnly: rro, SeccompDefault: k.cfg.SeccompDefault, CgroupV2: cgroupV2,
+			HugePageSizes: sizes(), CPUQuota: true, RecursiveReadOnly: rro, SeccompDefault: k.cfg.SeccompDefault, CgroupV2: cgroupV2,
 		}
 	}
 }
@@ -455,9 +456,9 @@ func (k *Kubelet) runningLogs(ctx context.Context) (map[string]string, error) {
 }
 
 // hugePageSizes as the hugetlb controller spells them; none without the controller.
-func hugePageSizes() []string {
+func hugePageSizes(mount, root string) []string {
 	var out []string
-	for _, pattern := range []string{"/sys/fs/cgroup/hugetlb/hugetlb.*.limit_in_bytes", "/sys/fs/cgroup/kubepods/hugetlb.*.max"} {
+	for _, pattern := range []string{filepath.Join(mount, "hugetlb/hugetlb.*.limit_in_bytes"), filepath.Join(mount, root, "kubepods/hugetlb.*.max")} {
 		files, _ := filepath.Glob(pattern)
 		for _, f := range files {
 			parts := strings.Split(filepath.Base(f), ".")
