@@ -1,6 +1,7 @@
 package kubelet
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,6 +24,7 @@ type fieldCase struct{ image, spec, script, want string }
 func fieldCases(m *machine) map[string]fieldCase {
 	const (
 		ids     = `echo $(id -u):$(id -g)`
+		procSys = `grep -c ' /proc/sys ' /proc/self/mounts` // 1 where it is read-only
 		nonRoot = `securityContext: {runAsNonRoot: true}`
 	)
 	var namespaces []string
@@ -53,10 +55,29 @@ func fieldCases(m *machine) map[string]fieldCase {
   securityContext: {capabilities: {drop: [ALL], add: [KILL]}, allowPrivilegeEscalation: false, seccompProfile: {type: RuntimeDefault}}}]}`,
 			`hostname; pwd; grep -E 'CapEff|NoNewPrivs|Seccomp:' /proc/self/status; grep -q Seccomp /proc/1/cmdline && echo private`,
 			"<h.s.default.svc.cluster.local /data CapEff: 0000000000000020 NoNewPrivs: 1 Seccomp: 2 private>"},
+		"terminal": {"", `containers: [{stdin: true, tty: true}]`, `busybox readlink /proc/1/fd/0; ` + procSys, "</dev/pts/0 1>"},
+		"open-stdin-and-proc": {"", `containers: [{stdin: true, securityContext: {procMount: Unmasked}}]`,
+			`busybox timeout 1 busybox cat || echo waits; ` + procSys, "<waits 0>"},
+		"volume-group": {"", `{securityContext: {runAsUser: 5, runAsGroup: 6}, volumes: [{name: v, persistentVolumeClaim: {claimName: ` + claimWithGroup(m, "77") + `}}],
+  containers: [{volumeMounts: [{name: v, mountPath: /v}]}]}`, `id -G`, "<6 77>"},
 		"host-namespaces": {"", `{hostNetwork: true, hostPID: true, hostIPC: true, containers: [{securityContext: {privileged: true}}]}`,
 			`for n in net pid ipc; do busybox readlink /proc/self/ns/$n; done; mount -t tmpfs none /data && echo privileged`,
 			"<" + strings.Join(namespaces, " ") + " privileged>"},
 	}
+}
+
+// claimWithGroup returns the name of a bound claim whose volume is annotated with a group.
+func claimWithGroup(m *machine, gid string) string {
+	var pv corev1.PersistentVolume
+	pv.Name, pv.Annotations = "shared", map[string]string{"pv.beta.kubernetes.io/gid": gid}
+	pv.Spec.HostPath, pv.Spec.ClaimRef = &corev1.HostPathVolumeSource{Path: m.TempDir()}, &corev1.ObjectReference{UID: "claim"}
+	var claim corev1.PersistentVolumeClaim
+	claim.Name, claim.Namespace, claim.UID = "shared", "default", "claim"
+	claim.Spec.VolumeName, claim.Status.Phase = pv.Name, corev1.ClaimBound
+	if err := errors.Join(m.api.Tracker().Add(&pv), m.api.Tracker().Add(&claim)); err != nil {
+		m.Fatal(err)
+	}
+	return claim.Name
 }
 
 func TestFieldsOnEachRuntime(t *testing.T) {

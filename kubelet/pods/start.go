@@ -134,7 +134,7 @@ func (s *starter) run(ctx context.Context, c *corev1.Container, last *cri.Contai
 	if a.Mounts, err = s.ownMounts(c, a.Mounts); err != nil {
 		return fail("CreateContainerConfigError", err)
 	}
-	cfg, err := criconfig.Container(node, s.pod, c, a)
+	cfg, err := criconfig.Container(node, m.cfg.Volumes.WithGroups(s.pod), c, a)
 	if err != nil {
 		return fail("CreateContainerConfigError", err)
 	}

@@ -203,7 +203,7 @@ func (w *worker) execute(ctx context.Context, pod *corev1.Pod, rt *cri.Pod, a ac
 		w.m.podEvent(pod, corev1.EventTypeWarning, "FailedCreatePodSandBox", fmt.Sprintf("Failed to create pod sandbox: %v", err))
 		return true, err
 	}
-	cfg, warnings, err := criconfig.Sandbox(w.m.cfg.CRINode(), pod, a.Attempt, users)
+	cfg, warnings, err := criconfig.Sandbox(w.m.cfg.CRINode(), w.m.cfg.Volumes.WithGroups(pod), a.Attempt, users)
 	if err != nil {
 		w.m.podEvent(pod, corev1.EventTypeWarning, "FailedCreatePodSandBox", fmt.Sprintf("Failed to create pod sandbox: %v", err))
 		return true, err

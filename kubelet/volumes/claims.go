@@ -1,9 +1,11 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"slices"
@@ -100,8 +102,8 @@ func (m *Manager) locate(ctx context.Context, pod *corev1.Pod, pv *corev1.Persis
 			return nil, fmt.Errorf("nodeAffinity check failed on node %s: %w", pod.Spec.NodeName, err)
 		}
 	}
-	st := &state{}
-	if err := m.applyMountOptions(ctx, st, pv); err != nil {
+	st := &state{group: annotatedGroup(pv)}
+	if err := m.applyMountOptions(ctx, st, pv, pod.Status.Phase == corev1.PodRunning); err != nil {
 		return nil, err
 	}
 	if source := pv.Spec.HostPath; source != nil {
@@ -113,13 +115,22 @@ func (m *Manager) locate(ctx context.Context, pod *corev1.Pod, pv *corev1.Persis
 	if err != nil {
 		return nil, err
 	}
-	if !info.IsDir() {
+	if !info.IsDir() && pod.Status.Phase != corev1.PodRunning {
 		return nil, fmt.Errorf("local.path %s is not a directory, and formatting a device (local.fsType) is not supported: mount it on the node and specify the mount point", st.path)
 	}
 	return st, nil
 }
 
-func (m *Manager) applyMountOptions(ctx context.Context, st *state, pv *corev1.PersistentVolume) error {
+// applyMountOptions rejects options that cannot be applied, unless the pod is running already. It
+// then started before they were set or checked, and an error would stop its containers' restarts.
+func (m *Manager) applyMountOptions(ctx context.Context, st *state, pv *corev1.PersistentVolume, running bool) error {
+	reject := func(err error) error {
+		if !running {
+			return err
+		}
+		cmp.Or(m.cfg.Logger, slog.Default()).Warn("ignoring mount options for a running pod; new pods cannot use this volume", "volume", pv.Name, "error", err)
+		return nil
+	}
 	options, annotated := pv.Annotations[corev1.MountOptionAnnotation]
 	if !annotated {
 		options = strings.Join(pv.Spec.MountOptions, ",")
@@ -131,9 +142,10 @@ func (m *Manager) applyMountOptions(ctx context.Context, st *state, pv *corev1.P
 			st.readOnly = true
 		default:
 			if !slices.Contains(bindOptions, option) {
-				return fmt.Errorf("mountOptions: %q does not apply to a directory (supported: ro, rw, %s)", option, strings.Join(bindOptions, ", "))
-			}
-			if !slices.Contains(st.options, option) {
+				if err := reject(fmt.Errorf("mountOptions: %q does not apply to a directory (supported: ro, rw, %s)", option, strings.Join(bindOptions, ", "))); err != nil {
+					return err
+				}
+			} else if !slices.Contains(st.options, option) {
 				st.options = append(st.options, option)
 			}
 		}
@@ -150,7 +162,9 @@ func (m *Manager) applyMountOptions(ctx context.Context, st *state, pv *corev1.P
 			return nil
 		}
 	}
-	return fmt.Errorf("mountOptions: the container runtime does not support %s", strings.Join(st.options, ", "))
+	err := fmt.Errorf("mountOptions: the container runtime does not support %s", strings.Join(st.options, ", "))
+	st.options = nil
+	return reject(err)
 }
 
 // use records that a pod uses a volume and reports whether another pod on this node does too.

@@ -80,6 +80,7 @@ type state struct {
 	image     bool
 	size      int64    // of the payload
 	options   []string // for the runtime's bind mount
+	group     *int64   // that the pod needs for access
 }
 
 // New makes a manager.
