@@ -45,20 +45,20 @@ func (s *starter) start(ctx context.Context, c *corev1.Container, target string)
 	last := s.rt.Find(c.Name)
 	if last != nil && w.forgiven[last.ID] {
 		delete(w.forgiven, last.ID)
-	} else if last != nil && last.State == cri.StateExited {
+	} else if exited := newestExited(s.rt, c.Name); exited != nil {
 		loop := w.crashes[c.Name]
-		if until := loop.until(now, last.FinishedAt); !until.IsZero() {
+		if until := loop.until(now, exited.FinishedAt); !until.IsZero() {
 			w.again(until)
 			why := waitReason{"CrashLoopBackOff", fmt.Sprintf("back-off %s restarting failed container=%s pod=%s", loop.wait, c.Name, describe(s.pod))}
 			changed := w.waiting[c.Name] != why
 			w.waiting[c.Name] = why
-			if loop.told != last.ID {
-				loop.told = last.ID
+			if loop.told != exited.ID {
+				loop.told = exited.ID
 				w.m.containerEvent(s.pod, c, corev1.EventTypeWarning, "BackOff", fmt.Sprintf("Back-off restarting failed container %s in pod %s", c.Name, describe(s.pod)))
 			}
 			return changed
 		}
-		w.crashes[c.Name] = loop.restarted(now, last.FinishedAt)
+		w.crashes[c.Name] = loop.restarted(now, exited.FinishedAt)
 	}
 	why, retryAt, err := s.run(ctx, c, last, target)
 	if why == nil {
@@ -77,6 +77,17 @@ func (s *starter) start(ctx context.Context, c *corev1.Container, target string)
 		s.err = errors.Join(s.err, err)
 	}
 	return changed
+}
+
+// newestExited returns the run that a back-off starts from, or nil. One that was just killed for a
+// failed probe still shows as running in rt, so the run before it counts, as upstream.
+func newestExited(rt *cri.Pod, name string) *cri.Container {
+	for _, c := range rt.Containers {
+		if c.Name == name && c.State == cri.StateExited {
+			return c
+		}
+	}
+	return nil
 }
 
 // run pulls, creates and starts; a reason says why it did not come to that.
