@@ -1,7 +1,7 @@
 // Package check finds out what a host lacks to run a cluster, and says how to mend it.
 //
-// Owns: the list of requirements. Must not: change the host but for what it puts back at
-// once; know how components use what they require.
+// Owns: the list of requirements. Must not: change the host but for kernel modules and what it
+// puts back at once; know how components use what they require.
 package check
 
 import (
@@ -35,6 +35,8 @@ type Config struct {
 	Ports []uint16
 	// DataDir will hold all data; it may not exist yet.
 	DataDir string
+	// ExternalRuntime is set if no container layers are kept in DataDir.
+	ExternalRuntime bool
 }
 
 // minFree is the disk space in bytes that a cluster needs to start.
@@ -49,14 +51,15 @@ func Host(c Config) []Requirement {
 	}
 	out := []Requirement{
 		root,
-		{"overlay file system", filesystem("overlay"), "modprobe overlay, or use a kernel with CONFIG_OVERLAY_FS"},
+		{"overlay file system", withModules(overlay, "overlay"), "modprobe overlay, or use a kernel with CONFIG_OVERLAY_FS"},
 		{"namespaces", namespaces(), "use a kernel with CONFIG_NAMESPACES, CONFIG_NET_NS, CONFIG_PID_NS, CONFIG_IPC_NS and CONFIG_UTS_NS"},
 		{"seccomp filters", exists("/proc/sys/kernel/seccomp/actions_avail"), "use a kernel with CONFIG_SECCOMP_FILTER"},
-		{"control groups", cgroups(), "mount cgroup v2 on /sys/fs/cgroup, or the v1 controllers below it"},
-		{"nftables", nftables(), "modprobe nf_tables nft_chain_nat nft_numgen nft_fib_ipv4, or use a kernel with CONFIG_NF_TABLES and CONFIG_NFT_NAT"},
-		{"bridge and veth", links(), "modprobe bridge veth, or use a kernel with CONFIG_BRIDGE and CONFIG_VETH"},
+		controlGroups(cgroups()),
+		{"nftables", withModules(nftables, nftablesModules...), "modprobe nf_tables nft_chain_nat nft_numgen nft_fib_ipv4, or use a kernel with CONFIG_NF_TABLES and CONFIG_NFT_NAT"},
+		{"bridge and veth", withModules(links, "bridge", "veth"), "modprobe bridge veth, or use a kernel with CONFIG_BRIDGE and CONFIG_VETH"},
 		{"forwarding", writable("/proc/sys/net/ipv4/ip_forward"), "mount /proc/sys read-write"},
 		{"an address", address(), "add an address to a network interface: ip addr add …"},
+		dataFileSystem(c),
 		{"disk space", diskSpace(c.DataDir), "free some space, or choose another --data-dir"},
 	}
 	for _, p := range c.Ports {
@@ -199,8 +202,7 @@ func address() error {
 }
 
 func diskSpace(dir string) error {
-	for ; dir != "/" && exists(dir) != nil; dir = filepath.Dir(dir) {
-	}
+	dir = existingParent(dir)
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return fmt.Errorf("statfs %s: %w", dir, err)
