@@ -102,12 +102,16 @@ type Auth struct {
 	Password string `yaml:"password"`
 }
 
-// Parse reads and checks a file. The error is one line.
+// Parse reads and checks a file, which may also be a kind config or k3s's registries.yaml.
+// The error is one line.
 func Parse(name string, data []byte) (*File, error) {
-	d := &decoder{file: name, lines: map[string]int{}, shapes: declaredFields(), declared: map[string]reflect.Value{}}
+	d := newDecoder(name)
 	root, err := d.parse(data)
 	if err != nil {
 		return nil, err
+	}
+	if f, err := parseForeign(d, root); f != nil || err != nil {
+		return f, err
 	}
 	f := &File{decoder: d}
 	if err := d.value(root, "", reflect.ValueOf(f).Elem()); err != nil {

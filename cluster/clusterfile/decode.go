@@ -30,12 +30,20 @@ type decoder struct {
 	shapes   map[string]settings.Shape
 	declared map[string]reflect.Value
 	steps    int // entries visited, which aliases multiply
+	// lenient is set while decoding another tool's format, and origins maps the paths of the
+	// translated File to that format's.
+	lenient bool
+	origins map[string]string
+}
+
+func newDecoder(file string) *decoder {
+	return &decoder{file: file, lines: map[string]int{}, shapes: declaredFields(), declared: map[string]reflect.Value{}}
 }
 
 // fault is an error of the file: FILE:LINE: PATH: what.
 func (d *decoder) fault(path string, line int, format string, args ...any) error {
 	if path != "" {
-		path += ": "
+		path = d.original(path) + ": "
 	}
 	return oneLine(fmt.Errorf("%s:%d: %s%s", d.file, max(line, 1), path, fmt.Sprintf(format, args...)))
 }
@@ -96,6 +104,8 @@ func (d *decoder) syntaxError(err error, data []byte) error {
 	switch {
 	case !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0:
 		text += "; save the file as UTF-8"
+	case bytes.Contains(data, []byte("```")):
+		text += "; remove the Markdown code fence (```)"
 	case tabIndent.Match(data):
 		text += "; indent with spaces, not tabs"
 	case bytes.ContainsRune(data, '\u00a0'):
@@ -120,7 +130,14 @@ func (d *decoder) value(node *yaml.Node, path string, v reflect.Value) error {
 		}
 	}
 	if node.ShortTag() == "!!null" {
+		if d.lenient {
+			return nil
+		}
 		return d.fault(path, node.Line, "has no value; set one or remove the field")
+	}
+	if t, ok := v.Addr().Interface().(*opaque); ok {
+		*t = len(node.Content) > 0 || node.Value != ""
+		return nil
 	}
 	if t, ok := v.Addr().Interface().(*Values); ok {
 		if d.steps += len(node.Content); d.steps > maxSteps {
@@ -167,7 +184,7 @@ func (d *decoder) value(node *yaml.Node, path string, v reflect.Value) error {
 }
 
 func (d *decoder) scalar(node *yaml.Node, path, tag, want string) (string, error) {
-	if node.Kind != yaml.ScalarNode || node.ShortTag() != tag {
+	if node.Kind != yaml.ScalarNode || node.ShortTag() != tag && !d.lenient {
 		hint := ""
 		if node.Kind == yaml.ScalarNode && tag == "!!str" {
 			hint = "; put it in quotes"

@@ -122,7 +122,7 @@ func (f *File) inline() settings.Given {
 	for _, s := range settings.All() {
 		v := f.field(s.Field)
 		// The registries section replaces all registry settings, including those that it omits.
-		if v.IsValid() && (f.Has(s.Field) || !v.IsZero() || parent(s.Field) == "registries") {
+		if v.IsValid() && (f.Has(s.Field) || !v.IsZero()) || f.Registries != nil && parent(s.Field) == "registries" {
 			g[s] = settings.Value{Text: flagText(v), From: f.decoder.place(s.Field), Dir: f.Path(".")}
 		}
 	}

@@ -29,6 +29,8 @@ type Registries struct {
 	// for single hosts.
 	CAFile  string            `json:"caFile,omitempty"`
 	CAFiles map[string]string `json:"caFiles,omitempty"`
+	// SkipTLSVerify lists the hosts (host or host:port) whose certificates are not verified.
+	SkipTLSVerify []string `json:"skipTLSVerify,omitempty"`
 	// ProgressDeadline ends a pull that brings nothing for so long; default: 1 minute.
 	ProgressDeadline time.Duration `json:"progressDeadline,omitempty"`
 	// ProgressEvery is how often a pull is told of; default: 10 s.
@@ -72,6 +74,10 @@ func newReach(reg Registries) (*reach, error) {
 			return nil, err
 		}
 		r.hosts[host] = t
+	}
+	for _, host := range reg.SkipTLSVerify {
+		r.hosts[host] = base.Clone()
+		r.hosts[host].TLSClientConfig = &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	}
 	for _, h := range reg.PlainHTTP {
 		r.plain[h] = true

@@ -29,6 +29,15 @@ func (c *Config) PortMappings(log *slog.Logger) []portmap.Mapping {
 			}
 			to = s.Addresses[0]
 		}
+		if to == c.NodeIPs[0] && m.HostPort == m.NodePort {
+			// The first node's address is the host's, so listening there would forward to itself.
+			if m.Listen == to {
+				continue
+			}
+			if !m.Listen.IsValid() || m.Listen.IsUnspecified() {
+				m.Listen = netip.MustParseAddr("127.0.0.1")
+			}
+		}
 		out = append(out, m.To(to))
 	}
 	return out
