@@ -12,6 +12,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/controlplane"
 	"github.com/skiff-k8s/skiff/cluster/internal/node"
 	"github.com/skiff-k8s/skiff/cluster/internal/settings"
+	"github.com/skiff-k8s/skiff/internal/logfile"
 	"github.com/skiff-k8s/skiff/kubelet"
 )
 
@@ -27,11 +28,13 @@ type ComponentArgs struct {
 
 // RunControlPlane runs the control plane of the cluster in dir until ctx is done.
 func (a ComponentArgs) RunControlPlane(ctx context.Context, dir string) error {
+	defer logfile.Rotate(config.Paths{Dir: dir}.Log(config.ControlPlane))()
 	return controlplane.RunControlPlane(ctx, dir, controlplane.Args{APIServer: a.APIServer, Scheduler: a.Scheduler, Controllers: a.Controllers})
 }
 
 // RunNode runs the node in dir until ctx is done.
 func (a ComponentArgs) RunNode(ctx context.Context, dir string) error {
+	defer logfile.Rotate(config.Paths{Dir: dir}.Log(config.Node))()
 	return node.RunNode(ctx, dir, a.Kubelet)
 }
 

@@ -23,6 +23,9 @@ func lastError(path string, from int64) string {
 	if err != nil {
 		return ""
 	}
+	if from > info.Size() { // the log was rotated
+		from = 0
+	}
 	text, err := io.ReadAll(io.NewSectionReader(f, max(from, info.Size()-maxLogTail), maxLogTail))
 	if err != nil {
 		return ""

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/skiff-k8s/skiff/host/netlink"
+	"github.com/skiff-k8s/skiff/internal/logfile"
 )
 
 // ErrRunning says that another process holds the lock.
@@ -138,7 +139,7 @@ func (p Place) Start(argv []string, logPath string) (*Child, error) {
 	if err := os.MkdirAll(filepath.Dir(logPath), 0o755); err != nil {
 		return nil, fmt.Errorf("start %s: %w", argv[0], err)
 	}
-	log, err := os.OpenFile(logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	log, err := logfile.Open(logPath)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", argv[0], err)
 	}
