@@ -18,7 +18,7 @@ func RunAgent(ctx context.Context, o JoinOptions) error { return ComponentArgs{}
 
 // RunAgent is like the function RunAgent, and also applies extra kubelet arguments.
 func (a ComponentArgs) RunAgent(ctx context.Context, o JoinOptions) error {
-	p := config.Paths{Dir: o.Dir}
+	p, notify := config.Paths{Dir: o.Dir}, takeNotifySocket()
 	if err := config.Validate("agent", o.Dir); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (a ComponentArgs) RunAgent(ctx context.Context, o JoinOptions) error {
 	if err := a.check(wanted, o.Settings, o.Progress); err != nil {
 		return o.Settings.Blame(err)
 	}
-	if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: []uint16{wanted.KubeletPort}})); err != nil {
+	if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: []uint16{wanted.KubeletPort}, ExternalRuntime: externalRuntime(wanted)})); err != nil {
 		return err
 	}
 	n, err := join.Join(ctx, o)
@@ -50,5 +50,14 @@ func (a ComponentArgs) RunAgent(ctx context.Context, o JoinOptions) error {
 		return fmt.Errorf("--data-dir: %w", err)
 	}
 	fmt.Fprintf(o.Progress, "node %s of the cluster at %s is running; Ctrl-C stops it (its containers keep running until skiff down --data-dir %s)\n", n.NodeName, n.Server, o.Dir)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if notify != "" {
+		go func() {
+			if waitAgent(ctx, n, p) == nil {
+				notify.ready(o.Progress)
+			}
+		}()
+	}
 	return a.RunNode(ctx, o.Dir)
 }

@@ -36,7 +36,7 @@ func prepare(p config.Paths, o UpOptions, s *steps) (_ *config.Config, release f
 		return nil, nil, o.Settings.Blame(err)
 	}
 	if !running {
-		if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: c.ListenPorts()})); err != nil {
+		if err := check.Problems(check.Host(check.Config{DataDir: o.Dir, Ports: c.ListenPorts(), ExternalRuntime: externalRuntime(c)})); err != nil {
 			return nil, nil, err
 		}
 		s.done("host checked")
@@ -117,7 +117,10 @@ func configure(c *config.Config, o UpOptions, fresh, running bool) error {
 	return settleNodes(c, p, o.Nodes, taken)
 }
 
-var registrySettings = []*settings.Setting{settings.PlainHTTP.Setting, settings.Mirrors.Setting, settings.RegistryAuth.Setting, settings.RegistryCA.Setting}
+var registrySettings = []*settings.Setting{
+	settings.PlainHTTP.Setting, settings.Mirrors.Setting, settings.RegistryAuth.Setting, settings.RegistryCA.Setting,
+	settings.RegistryHostCAs.Setting, settings.RegistrySkipVerify.Setting,
+}
 
 // checkWithout rejects disabling a component whose containers or rules would be left unmanaged.
 func checkWithout(c, before *config.Config, state settings.State) error {

@@ -32,7 +32,7 @@ type DownOptions struct {
 func Down(ctx context.Context, o DownOptions) error {
 	n, _, err := admin.NodeOf(o.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("no cluster in %s; name one with --name or --data-dir", o.Dir)
+		return fmt.Errorf("no cluster in %s; select one from skiff ls with --name or --data-dir", o.Dir)
 	}
 	if err != nil {
 		return err

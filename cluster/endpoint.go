@@ -3,25 +3,12 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
 	"os"
 	"strings"
 
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
-	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/join"
 )
-
-// controlPlaneLabels are the first node's labels. Where there may be several control planes
-// their nodes are marked as kubeadm marks them.
-func controlPlaneLabels(c *config.Config) map[string]string {
-	if c.ControlPlaneEndpoint == "" {
-		return c.Labels
-	}
-	out := map[string]string{"node-role.kubernetes.io/control-plane": ""}
-	maps.Copy(out, c.Labels)
-	return out
-}
 
 // lookAround tells what is not as it should be between control planes, although this one works.
 func (r *Running) lookAround(ctx context.Context) error {

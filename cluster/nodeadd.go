@@ -41,7 +41,7 @@ func AddNode(ctx context.Context, o AddNodeOptions) (string, error) {
 	if o.Timeout == 0 {
 		o.Timeout = 2 * time.Minute
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	lookup, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	taken, err := hostnet.HostClaims(o.Dir)
 	if err != nil {
@@ -59,7 +59,7 @@ func AddNode(ctx context.Context, o AddNodeOptions) (string, error) {
 		return "", err
 	}
 	// Another machine may have joined under this name.
-	if _, err := client.CoreV1().Nodes().Get(ctx, o.Node.Name, metav1.GetOptions{}); err == nil {
+	if _, err := client.CoreV1().Nodes().Get(lookup, o.Node.Name, metav1.GetOptions{}); err == nil {
 		return "", fmt.Errorf("node name %s: taken by an existing node; choose another, or delete that node first: kubectl delete node %s", o.Node.Name, o.Node.Name)
 	} else if !apierrors.IsNotFound(err) {
 		return "", fmt.Errorf("look for node %s: %w", o.Node.Name, err)
@@ -68,9 +68,11 @@ func AddNode(ctx context.Context, o AddNodeOptions) (string, error) {
 	if err := c.Save(o.Dir); err != nil {
 		return "", err
 	}
-	if err := writeShares(c, p); err != nil {
+	if err := r.seedImages(ctx); err != nil {
 		return "", err
 	}
+	ctx, cancel = context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
 	agent := r.agent(*c.Spec(o.Node.Name))
 	child, err := r.ensure(agent)
 	if err != nil {
@@ -102,9 +104,9 @@ type NodeStatus struct {
 
 // Nodes are those of a cluster, whether it runs or not.
 func Nodes(ctx context.Context, dir string) ([]NodeStatus, error) {
-	c, err := config.Load(dir)
+	c, err := Open(dir)
 	if err != nil {
-		return nil, fmt.Errorf("no cluster in %s; start one with skiff up, or select one with --name or --data-dir", dir)
+		return nil, err
 	}
 	p := config.Paths{Dir: dir}
 	first := NodeStatus{Name: c.NodeName, Addresses: config.AddressStrings(c.Node().NodeIPs), Place: "host", Ready: "-"}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -80,10 +79,7 @@ func RemoveNode(ctx context.Context, o RemoveNodeOptions) error {
 
 // changeNodes holds the set of nodes of a cluster that is up.
 func changeNodes(p config.Paths) (*config.Config, func(), error) {
-	c, err := config.Load(p.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fmt.Errorf("no cluster in %s; start one with skiff up, or name one with --name or --data-dir", p.Dir)
-	}
+	c, err := Open(p.Dir)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -78,8 +78,16 @@ func (r *Running) labelNodes(ctx context.Context) error {
 			return err
 		}
 	}
-	return labelNode(ctx, client, r.Config.NodeName, controlPlaneLabels(r.Config))
+	if _, own := r.Config.Labels[controlPlaneLabel]; !own {
+		// A full store or a webhook that is not up yet must not keep the cluster down.
+		if err := labelNode(ctx, client, r.Config.NodeName, map[string]string{controlPlaneLabel: ""}); err != nil {
+			fmt.Fprintf(r.opts.Progress, "  warning: %v\n", err)
+		}
+	}
+	return labelNode(ctx, client, r.Config.NodeName, r.Config.Labels)
 }
+
+const controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 
 // agent is the process of a further node.
 func (r *Running) agent(s config.NodeSpec) program {

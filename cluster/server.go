@@ -62,7 +62,7 @@ const serverToken = 24 * time.Hour
 // processes until ctx is done. It waits for an etcd quorum without a time limit. When it returns,
 // no process that it started is still running; containers keep running.
 func RunServer(ctx context.Context, o UpOptions) (err error) {
-	r := &Running{opts: o, awaitQuorum: true}
+	r, notify := &Running{opts: o, awaitQuorum: true}, takeNotifySocket()
 	defer func() {
 		if ctx.Err() != nil {
 			err = nil // stopped on request
@@ -86,5 +86,6 @@ func RunServer(ctx context.Context, o UpOptions) (err error) {
 	}
 	fmt.Fprintf(o.Progress, "Ctrl-C stops it; its containers keep running until skiff down --data-dir %s\n", o.Dir)
 	r.launched.Store(true) // from here on it also owns the processes that were already running
+	notify.ready(o.Progress)
 	return r.Supervise(ctx)
 }

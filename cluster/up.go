@@ -107,6 +107,11 @@ func (r *Running) up(ctx context.Context) error {
 	}
 	defer release()
 	r.Config, r.Paths, r.steps = c, p, s
+	limit.Stop() // copying images takes as long as their size requires
+	if err := r.seedImages(ctx); err != nil {
+		return err
+	}
+	limit.Reset(o.Timeout)
 	if err := r.endOutdated(ctx); err != nil {
 		return err
 	}

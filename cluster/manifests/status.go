@@ -36,6 +36,8 @@ type Status struct {
 	State   State     `json:"state"`
 	Errors  []string  `json:"errors,omitempty"`
 	Since   time.Time `json:"since"`
+	// Revision identifies the version of the file that the status describes.
+	Revision string `json:"revision,omitempty"`
 }
 
 // tell writes the states where they have changed.
@@ -47,7 +49,7 @@ func (m *Manifests) tell() {
 	var all []Status
 	for _, name := range slices.Sorted(maps.Keys(m.files)) {
 		f := m.files[name]
-		s := Status{File: name, Objects: len(f.objects), Applied: f.applied, State: Waiting, Since: m.cfg.Clock.Now().UTC().Truncate(time.Second)}
+		s := Status{File: name, Revision: f.stamp.revision(), Objects: len(f.objects), Applied: f.applied, State: Waiting, Since: m.cfg.Clock.Now().UTC().Truncate(time.Second)}
 		switch {
 		case f.invalid != nil:
 			s.State, s.Errors = Invalid, []string{f.invalid.Error()}
@@ -65,7 +67,7 @@ func (m *Manifests) tell() {
 		all = append(all, s)
 	}
 	if slices.EqualFunc(all, before, func(a, b Status) bool {
-		return a.File == b.File && a.Objects == b.Objects && a.Applied == b.Applied && a.State == b.State && slices.Equal(a.Errors, b.Errors)
+		return a.File == b.File && a.Revision == b.Revision && a.Objects == b.Objects && a.Applied == b.Applied && a.State == b.State && slices.Equal(a.Errors, b.Errors)
 	}) && err == nil {
 		return
 	}

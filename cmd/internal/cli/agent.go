@@ -31,6 +31,9 @@ func agentCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if given, err = withRegistriesFile(cmd, given, file); err != nil {
+			return err
+		}
 		o := cluster.JoinOptions{Progress: cmd.OutOrStdout(), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 		if o.Settings, err = cluster.AgentSettings(given, file); err != nil {
 			return err

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/skiff-k8s/skiff/cluster"
-	"github.com/skiff-k8s/skiff/cluster/check"
 )
 
 func downCommand() *cobra.Command {
@@ -19,7 +18,12 @@ func downCommand() *cobra.Command {
 			if err := t.resolve(cmd); err != nil {
 				return err
 			}
-			return cluster.Down(cmd.Context(), cluster.DownOptions{Dir: t.dir, Purge: purge, Progress: cmd.OutOrStdout()})
+			admin, _ := adminKubeconfig(t.dir) // an agent has none
+			err := cluster.Down(cmd.Context(), cluster.DownOptions{Dir: t.dir, Purge: purge, Progress: cmd.OutOrStdout()})
+			if err == nil && purge && admin != nil {
+				forgetKubeconfig(admin, cmd.ErrOrStderr())
+			}
+			return err
 		},
 	}
 	t.flags(cmd)
@@ -35,9 +39,8 @@ func checkCommand() *cobra.Command {
 			if err := t.resolve(cmd); err != nil {
 				return err
 			}
-			host := check.Config{DataDir: t.dir, Ports: cluster.Ports(t.dir)}
 			lacking := 0
-			for _, r := range check.Host(host) {
+			for _, r := range cluster.CheckHost(t.dir) {
 				if r.Problem == nil {
 					fmt.Fprintf(cmd.OutOrStdout(), "ok       %s\n", r.Name)
 					continue

@@ -24,8 +24,7 @@ produce a warning, and unsupported ones are rejected by name.`
 var help = map[string]helpText{
 	"skiff": {`skiff runs a whole Kubernetes cluster from one small binary: API server, etcd,
 scheduler, controllers, kubelet, container runtime, Service proxy and DNS.`,
-		`skiff up --detach
-export KUBECONFIG=/var/lib/skiff/default/kubeconfig
+		`sudo skiff up --detach
 kubectl get nodes`},
 	"skiff up": {`Create a cluster on this host, or start an existing one. On a running cluster,
 restart the processes whose settings changed; pods keep running.` + settingsHelp,
@@ -36,6 +35,20 @@ skiff up --detach -f cluster.yaml`},
 rules that skiff created. The data directory is kept unless --purge is set.`,
 		`skiff down
 skiff down --name dev --purge`},
+	"skiff ls": {`List the clusters on this host, including those created with --data-dir. The
+state reflects their processes only; skiff status also checks their health.`, `skiff ls -o json`},
+	"skiff status": {`Show the processes of a cluster or agent, and check that the API server and the
+nodes are ready. The exit status is 1 unless the state is Running.`,
+		`skiff status
+skiff status --name dev -o json`},
+	"skiff logs": {`Print the logs of the control plane and node processes on this host, also when
+they are stopped. Each log is rotated at 10 MiB, and three backups are kept.`,
+		`skiff logs --tail 20 --follow
+skiff logs control-plane`},
+	"skiff kubeconfig": {`Print the administrator's kubeconfig. With --merge, add it to the first file in
+KUBECONFIG, or to ~/.kube/config, of the user who ran sudo. Other entries are kept.`,
+		`skiff kubeconfig --merge
+skiff kubeconfig --name dev > dev.kubeconfig`},
 	"skiff check": {`Check that this host can run a cluster, and print a fix for each requirement
 that is missing. The exit status is 1 if any is missing.`,
 		`skiff check --data-dir /data/skiff`},
@@ -66,7 +79,12 @@ memory are divided equally among its nodes.`, `skiff node add batch --labels poo
 	"skiff node rm": {`Drain an additional node on this host, then delete the node and its data.`, `skiff node rm batch --timeout 1m`},
 	"skiff image":   {`Load, list and remove images on the nodes of a running cluster on this host.`, `skiff image ls`},
 	"skiff image load": {`Load images from a docker save archive, an OCI archive or an OCI layout, so that
-pods can use them without a registry.`, `skiff image load app.tar`},
+pods can use them without a registry. An archive may be compressed with gzip or
+zstd, and may come from a pipe or from standard input (-). An argument that is
+not a file names an image in Docker or Podman.`,
+		`skiff image load app.tar
+skiff image load example.com/app:v1
+podman save app:v1 | sudo skiff image load -`},
 	"skiff image ls": {`List the images on each node with their ID and size.`, `skiff image ls --node batch`},
 	"skiff image rm": {`Remove images by name or ID from the nodes on this host.`, `skiff image rm example.com/app:v1`},
 	"skiff manifests": {`Files in DATA-DIR/manifests are applied to the cluster automatically. Show the

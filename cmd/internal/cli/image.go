@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/skiff-k8s/skiff/cluster"
+	"github.com/skiff-k8s/skiff/cmd/internal/imagesource"
 	"github.com/skiff-k8s/skiff/containers"
 	"github.com/skiff-k8s/skiff/containers/image"
 )
@@ -39,9 +42,9 @@ func (r *runtimes) each(cmd *cobra.Command, do func(ctx context.Context, node st
 	if err := r.resolve(cmd); err != nil {
 		return err
 	}
-	conf, err := cluster.Load(r.dir)
+	conf, err := cluster.Open(r.dir)
 	if err != nil {
-		return fmt.Errorf("no cluster in %s; start one with skiff up, or select one with --name or --data-dir", r.dir)
+		return err
 	}
 	sockets := conf.RuntimeSockets(cluster.Paths{Dir: r.dir})
 	if r.node != "" {
@@ -52,7 +55,9 @@ func (r *runtimes) each(cmd *cobra.Command, do func(ctx context.Context, node st
 		sockets = map[string]string{r.node: socket}
 	}
 	for _, node := range slices.Sorted(maps.Keys(sockets)) {
-		if _, err := os.Stat(sockets[node]); err != nil {
+		if _, err := os.Stat(sockets[node]); errors.Is(err, fs.ErrPermission) {
+			return err
+		} else if err != nil {
 			return fmt.Errorf("node %s of cluster %q is not running (no socket %s); start it with skiff up", node, r.name, sockets[node])
 		}
 		c, err := containers.Dial(sockets[node])
@@ -71,26 +76,44 @@ func (r *runtimes) each(cmd *cobra.Command, do func(ctx context.Context, node st
 func imageLoadCommand() *cobra.Command {
 	var r runtimes
 	cmd := &cobra.Command{
-		Use: "load FILE.tar|DIR", Short: "Load images from a docker-save archive, an OCI archive or an OCI layout", Args: cobra.ExactArgs(1),
+		Use: "load FILE|DIR|IMAGE|-...", Short: "Load images from an archive, a pipe, Docker or Podman", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var names []string
-			err := r.each(cmd, func(ctx context.Context, node string, c *containers.Client) (err error) {
-				show := newProgressLine(os.Stderr)
-				defer show.clear()
-				names, err = c.LoadImages(ctx, args[0], func(p image.Progress) {
-					show.set(fmt.Sprintf("node %s: layer %d of %d, %.1f MB unpacked", node, min(p.Done+1, p.Layers), p.Layers, float64(p.Bytes)/1e6))
-				})
-				return err
-			})
-			if err != nil {
+			// Check the nodes first: a stream can be read only once.
+			if err := r.each(cmd, func(context.Context, string, *containers.Client) error { return nil }); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), strings.Join(names, "\n"))
-			return err
+			for _, source := range args {
+				if err := r.load(cmd, source); err != nil {
+					return err
+				}
+			}
+			return nil
 		},
 	}
 	r.flags(cmd)
 	return cmd
+}
+
+func (r *runtimes) load(cmd *cobra.Command, source string) error {
+	path, release, err := imagesource.Open(cmd.Context(), source, cmd.InOrStdin(), r.dir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	var names []string
+	err = r.each(cmd, func(ctx context.Context, node string, c *containers.Client) (err error) {
+		show := newProgressLine(os.Stderr)
+		defer show.clear()
+		names, err = c.LoadImages(ctx, path, func(p image.Progress) {
+			show.set(fmt.Sprintf("node %s: layer %d of %d, %.1f MB unpacked", node, min(p.Done+1, p.Layers), p.Layers, float64(p.Bytes)/1e6))
+		})
+		return err
+	})
+	if err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), path, source))
+	}
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), strings.Join(names, "\n"))
+	return err
 }
 
 func imageListCommand() *cobra.Command {

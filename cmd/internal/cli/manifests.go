@@ -19,11 +19,11 @@ func manifestsCommand() *cobra.Command {
 			if err := t.resolve(cmd); err != nil {
 				return err
 			}
-			if _, err := cluster.Load(t.dir); err != nil {
+			if _, err := cluster.Open(t.dir); err != nil {
 				return err
 			}
 			p := cluster.Paths{Dir: t.dir}
-			all, err := manifests.ReadStatus(p.ManifestsStatus())
+			all, err := manifests.CurrentStatus(p.Manifests(), p.ManifestsStatus())
 			if err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/signal"
 	"syscall"
@@ -20,10 +21,19 @@ func Main() {
 	defer stop()
 	if err := root().ExecuteContext(ctx); err != nil {
 		if !errors.Is(err, errSaid) {
-			fmt.Fprintln(os.Stderr, "skiff:", err)
+			fmt.Fprintln(os.Stderr, "skiff:", explain(err))
 		}
 		os.Exit(1)
 	}
+}
+
+const needsRoot = "; run this command as root (sudo)"
+
+func explain(err error) string {
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+		return err.Error() + needsRoot
+	}
+	return err.Error()
 }
 
 // errSaid is returned when the user has been told already.
@@ -41,13 +51,22 @@ func root() *cobra.Command {
 			HiddenDefaultCmd: true,
 		},
 	}
-	addGroup(cmd, "Local clusters", upCommand(), downCommand(), checkCommand(), nodeCommand(), imageCommand(), manifestsCommand())
+	addGroup(cmd, "Local clusters", upCommand(), downCommand(), listCommand(), statusCommand(), logsCommand(), kubeconfigCommand(),
+		checkCommand(), nodeCommand(), imageCommand(), manifestsCommand())
 	addGroup(cmd, "Clusters of several machines", serverCommand(), agentCommand(), tokenCommand())
 	addGroup(cmd, "Maintenance", etcdCommand())
 	addGroup(cmd, "Standalone components", controlPlaneCommand(), components.ContainersCommand(), components.KubeAPIServerCommand(),
 		components.KubeSchedulerCommand(), components.KubeControllerManagerCommand(), components.CloudControllerManagerCommand(),
 		components.KubeletCommand(), components.KubeProxyCommand())
 	cmd.AddCommand(versionCommand())
+	// Cobra's own flag would need text/template to print the same text as the command.
+	showVersion := cmd.Flags().Bool("version", false, "print the skiff and Kubernetes versions")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *showVersion {
+			return versionCommand().RunE(cmd, args)
+		}
+		return cmd.Help()
+	}
 	describe(cmd)
 	return cmd
 }

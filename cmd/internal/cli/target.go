@@ -24,6 +24,13 @@ func (t *target) resolve(cmd *cobra.Command) error {
 	if err := t.fromEnvironment(cmd); err != nil {
 		return err
 	}
+	// Only an explicit name is searched for: clusters created with --data-dir alone are all named
+	// default, and a bare "skiff down --purge" must not delete one of them.
+	if t.dir == "" && (cmd.Flags().Changed("name") || t.name != "default") {
+		var err error
+		t.dir, err = cluster.Find(t.name)
+		return err
+	}
 	if t.dir == "" {
 		t.dir = cluster.DefaultDir(t.name)
 		return nil

@@ -23,9 +23,9 @@ func withCluster(cmd *cobra.Command, t *target, f func(*cluster.Config, cluster.
 	if err := t.resolve(cmd); err != nil {
 		return err
 	}
-	c, err := cluster.Load(t.dir)
+	c, err := cluster.Open(t.dir)
 	if err != nil {
-		return fmt.Errorf("no cluster in %s; run this on the server, and select the cluster with --name or --data-dir", t.dir)
+		return err
 	}
 	p := cluster.Paths{Dir: t.dir}
 	cfg, err := cluster.AdminConfig(p)

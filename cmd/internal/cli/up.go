@@ -46,6 +46,9 @@ func (s *startFlags) options(cmd *cobra.Command) (cluster.UpOptions, error) {
 	if o.File, err = readClusterFile(cmd); err != nil {
 		return o, err
 	}
+	if o.Settings, err = withRegistriesFile(cmd, o.Settings, o.File); err != nil {
+		return o, err
+	}
 	if err := s.followFile(cmd, o.File); err != nil {
 		return o, err
 	}
@@ -85,12 +88,15 @@ func (s *startFlags) followFile(cmd *cobra.Command, f *clusterfile.File) error {
 
 func upCommand() *cobra.Command {
 	var start startFlags
-	var detach bool
+	var detach, merge bool
 	cmd := &cobra.Command{
 		Use: "up", Short: "Create, start or change a local cluster", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := start.options(cmd)
 			if err != nil {
+				return err
+			}
+			if err := fromEnvironment(cmd, "merge-kubeconfig"); err != nil {
 				return err
 			}
 			if o.File != nil && o.File.Has("join") {
@@ -104,8 +110,8 @@ func upCommand() *cobra.Command {
 			if err := r.FollowFile(ctx); err != nil {
 				return err
 			}
-			fmt.Fprintf(out, "cluster %q is up\n  export KUBECONFIG=%s\n  kubectl create deployment hello --image=skiff.local/hello:v1 --replicas=3\n  kubectl get pods -o wide\n",
-				o.Name, r.Paths.Kubeconfig())
+			fmt.Fprintf(out, "cluster %q is up\n  %s\n  kubectl create deployment hello --image=skiff.local/hello:v1 --replicas=3\n  kubectl get pods -o wide\n",
+				o.Name, grantAccess(cmd, o.Dir, merge))
 			if detach {
 				fmt.Fprintf(out, "it is running in the background; stop it with: skiff down --data-dir %s\n", o.Dir)
 				return nil
@@ -118,6 +124,7 @@ func upCommand() *cobra.Command {
 		},
 	}
 	start.bind(cmd, cluster.UpCommand)
+	cmd.Flags().BoolVar(&merge, "merge-kubeconfig", true, "under sudo, add the cluster to your kubeconfig and make it the current context")
 	cmd.Flags().BoolVar(&detach, "detach", false, "run in the background; return when all nodes are Ready and cluster DNS answers")
 	return cmd
 }
