@@ -49,7 +49,7 @@ func (a ComponentArgs) RunAgent(ctx context.Context, o JoinOptions) error {
 	if err := os.MkdirAll(p.Run(), 0o755); err != nil {
 		return fmt.Errorf("--data-dir: %w", err)
 	}
-	fmt.Fprintf(o.Progress, "node %s of the cluster at %s is running; Ctrl-C stops it (its containers keep running until skiff down --data-dir %s)\n", n.NodeName, n.Server, o.Dir)
+	fmt.Fprintf(o.Progress, "node %s of the cluster at %s runs in the foreground; Ctrl-C stops it (its containers keep running until skiff down --data-dir %s)\n", n.NodeName, n.Server, o.Dir)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if notify != "" {

@@ -54,7 +54,7 @@ func root() *cobra.Command {
 	addGroup(cmd, "Local clusters", upCommand(), downCommand(), listCommand(), statusCommand(), logsCommand(), kubeconfigCommand(),
 		checkCommand(), nodeCommand(), imageCommand(), manifestsCommand())
 	addGroup(cmd, "Clusters of several machines", serverCommand(), agentCommand(), tokenCommand())
-	addGroup(cmd, "Maintenance", etcdCommand())
+	addGroup(cmd, "Maintenance", etcdCommand(), whyCommand())
 	addGroup(cmd, "Standalone components", controlPlaneCommand(), components.ContainersCommand(), components.KubeAPIServerCommand(),
 		components.KubeSchedulerCommand(), components.KubeControllerManagerCommand(), components.CloudControllerManagerCommand(),
 		components.KubeletCommand(), components.KubeProxyCommand())
