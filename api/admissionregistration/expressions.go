@@ -14,6 +14,8 @@ import (
 	plugincel "k8s.io/apiserver/pkg/admission/plugin/cel"
 	"k8s.io/apiserver/pkg/cel"
 	"k8s.io/apiserver/pkg/cel/environment"
+
+	"github.com/skiff-k8s/skiff/internal/celenv"
 )
 
 const maxMatchConditions = 64
@@ -38,7 +40,7 @@ type compiler struct {
 
 // newCompiler makes one that knows variables by their names where composed is set.
 func newCompiler(composed bool, stored sets.Set[string]) (*compiler, error) {
-	env := environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion())
+	env := celenv.Base()
 	if !composed {
 		return &compiler{compile: plugincel.NewCompiler(env), stored: stored}, nil
 	}

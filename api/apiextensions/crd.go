@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/skiff-k8s/skiff/api"
+	"github.com/skiff-k8s/skiff/internal/celenv"
 )
 
 // Resources lists what the group serves.
@@ -137,7 +138,13 @@ func convert(c *apiextensionsv1.CustomResourceDefinition) (*apiextensions.Custom
 
 // validate takes a nil old on create. The library also checks the metadata, which the
 // generic code has done already: those errors are left out.
-func validate(ctx context.Context, c, old *apiextensionsv1.CustomResourceDefinition) field.ErrorList {
+func validate(ctx context.Context, c, old *apiextensionsv1.CustomResourceDefinition) (errs field.ErrorList) {
+	celenv.Install()
+	defer func() {
+		if value := recover(); value != nil {
+			errs = explainPanic(c, fmt.Sprint(value))
+		}
+	}()
 	internal, errs := convert(c)
 	if internal == nil {
 		return errs
@@ -160,7 +167,9 @@ func metadataUpdateErrors(m, old *metav1.ObjectMeta) field.ErrorList {
 }
 
 func without(errs, known field.ErrorList) field.ErrorList {
-	return slices.DeleteFunc(errs, func(e *field.Error) bool {
-		return slices.ContainsFunc(known, func(k *field.Error) bool { return k.Error() == e.Error() })
-	})
+	texts := map[string]bool{}
+	for _, k := range known {
+		texts[k.Error()] = true
+	}
+	return slices.DeleteFunc(errs, func(e *field.Error) bool { return len(texts) > 0 && texts[e.Error()] })
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/skiff-k8s/skiff/api/podfit"
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 type nameCheck func(v1.ResourceName, *field.Path) field.ErrorList
@@ -56,8 +58,8 @@ func (c *podChecker) checkResources(r *v1.ResourceRequirements, name nameCheck, 
 }
 
 func wholeHugePages(name v1.ResourceName, q resource.Quantity) bool {
-	size, err := resource.ParseQuantity(strings.TrimPrefix(string(name), v1.ResourceHugePagesPrefix))
-	if err != nil || size.Sign() <= 0 || size.MilliValue()%1000 != 0 {
+	size, err := decodelimit.Quantity(strings.TrimPrefix(string(name), v1.ResourceHugePagesPrefix))
+	if err != nil || size.Sign() <= 0 || size.CmpInt64(math.MaxInt64) > 0 || size.MilliValue()%1000 != 0 {
 		return false
 	}
 	return q.Value()%size.Value() == 0
@@ -72,6 +74,17 @@ func hasIndivisibleHugePages(r *v1.ResourceRequirements) bool {
 		}
 	}
 	return false
+}
+
+// claimsAreFew reports whether the names of the pod's claims are short enough to repeat in every error.
+func (c *podChecker) claimsAreFew() bool {
+	size := 0
+	for name := range c.claims {
+		if size += len(name) + len(", "); size > 512 {
+			return false
+		}
+	}
+	return true
 }
 
 // checkClaimNames: each claim, or request within it, is named once and is the pod's.
@@ -104,7 +117,7 @@ func (c *podChecker) checkClaimNames(claims []v1.ResourceClaim, p *field.Path) f
 			missing.Detail = "must be one of the names in pod.spec.resourceClaims"
 			if c.claims.Len() == 0 {
 				missing.Detail += " which is empty"
-			} else {
+			} else if c.claimsAreFew() {
 				missing.Detail += ": " + strings.Join(sets.List(c.claims), ", ")
 			}
 			errs = append(errs, missing)

@@ -15,6 +15,8 @@ import (
 	"k8s.io/apiserver/pkg/cel/environment"
 	devicecel "k8s.io/dynamic-resource-allocation/cel"
 	"k8s.io/utils/ptr"
+
+	"github.com/skiff-k8s/skiff/internal/celenv"
 )
 
 func validateClaimSpec(s *resourcev1.ResourceClaimSpec, p *field.Path) field.ErrorList {
@@ -99,6 +101,7 @@ func validateSelector(s *resourcev1.DeviceSelector, p *field.Path) field.ErrorLi
 	if len(s.CEL.Expression) > resourcev1.CELSelectorExpressionMaxLength {
 		return field.ErrorList{field.TooLong(p, "", resourcev1.CELSelectorExpressionMaxLength)}
 	}
+	celenv.Install()
 	result := devicecel.GetCompiler(devicecel.Features{EnableConsumableCapacity: true}).
 		CompileCELExpression(s.CEL.Expression, devicecel.Options{EnvType: ptr.To(environment.NewExpressions)})
 	if result.Error == nil {

@@ -42,7 +42,25 @@ func (l *limitRanger) ranges(ctx context.Context, a *seams.Attributes) ([]*corev
 	if err != nil {
 		return nil, forbid(a, "unable to %s %v at this time because there was an error enforcing limit ranges", a.Operation, a.Resource)
 	}
+	if pod, ok := a.Object.(*corev1.Pod); ok && constraints(all)*(len(pod.Spec.Containers)+len(pod.Spec.InitContainers)) > maxConstraints {
+		return nil, forbid(a, "the namespace's LimitRanges would apply more than %d defaults and bounds to this pod; use fewer containers or smaller LimitRanges", maxConstraints)
+	}
 	return all, nil
+}
+
+// maxConstraints bounds the defaults and errors that LimitRanges can produce for one pod.
+const maxConstraints = 50000
+
+// constraints counts the defaults and bounds that apply to each container.
+func constraints(ranges []*corev1.LimitRange) (n int) {
+	for _, r := range ranges {
+		for _, item := range r.Spec.Limits {
+			if item.Type == corev1.LimitTypeContainer {
+				n += len(item.Default) + len(item.DefaultRequest) + len(item.Min) + len(item.Max) + len(item.MaxLimitRequestRatio)
+			}
+		}
+	}
+	return n
 }
 
 func (l *limitRanger) Admit(ctx context.Context, a *seams.Attributes) error {

@@ -108,9 +108,9 @@ func (c *Controller) deleteAll(ctx context.Context, s *serving) error {
 	if err != nil {
 		return err
 	}
-	store, ok := c.Registry.Store(s.gr)
-	if !ok {
-		return errors.New("the resource is not served")
+	store, err := c.cleanupStore(s)
+	if err != nil {
+		return err
 	}
 	initial := true
 	w, err := objects.Watch(ctx, cacher.WatchOptions{Bookmarks: true, SendInitialEvents: &initial})
@@ -144,6 +144,31 @@ func (c *Controller) deleteAll(ctx context.Context, s *serving) error {
 		return ctx.Err()
 	}
 	return errors.New("the watch on the custom resources closed")
+}
+
+// cleanupStore accesses objects in the storage version. That works when no version is served,
+// and when the conversion webhook was uninstalled before the definition.
+func (c *Controller) cleanupStore(s *serving) (seams.Store, error) {
+	registry, ok := c.Registry.(interface {
+		StoreOf(*seams.Served) seams.Store
+	})
+	d, _ := c.get(s.gr.String())
+	if !ok || d == nil {
+		if store, ok := c.Registry.Store(s.gr); ok {
+			return store, nil
+		}
+		return nil, errors.New("the resource is not served")
+	}
+	d = d.DeepCopy()
+	d.Status.AcceptedNames = s.names
+	for i, v := range d.Spec.Versions {
+		d.Spec.Versions[i].Served = v.Storage
+	}
+	_, versions, err := build(d, c.Caller)
+	if err != nil {
+		return nil, err
+	}
+	return registry.StoreOf(versions[0]), nil
 }
 
 func remove(ctx context.Context, store seams.Store, o cacher.Object) error {

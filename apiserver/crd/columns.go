@@ -24,6 +24,9 @@ func equalJSON(a, b any) bool { return apiequality.Semantic.DeepEqual(a, b) }
 // maxUnions bounds the commas in the JSONPath of a printer column.
 const maxUnions = 8
 
+// maxRowBytes is the text in a row after which columns stay empty. Each can repeat the whole object.
+const maxRowBytes = 1 << 20
+
 // table is how objects of a version print: their name and the columns that the definition names, or
 // their age.
 func (v *version) table() ([]metav1.TableColumnDefinition, func(runtime.Object, time.Time) []any) {
@@ -53,8 +56,14 @@ func (v *version) table() ([]metav1.TableColumnDefinition, func(runtime.Object, 
 	row := func(obj runtime.Object, now time.Time) []any {
 		u := obj.(*unstructured.Unstructured)
 		cells := []any{u.GetName()}
+		size := 0
 		for i, p := range paths {
-			cells = append(cells, cell(p, u.Object, columns[i].Type, now))
+			if size > maxRowBytes {
+				p = nil
+			}
+			value := cell(p, u.Object, columns[i].Type, now)
+			text, _ := value.(string)
+			cells, size = append(cells, value), size+len(text)
 		}
 		return cells
 	}

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	celconfig "k8s.io/apiserver/pkg/apis/cel"
+
+	"github.com/skiff-k8s/skiff/internal/celenv"
 )
 
 // version is one version of a definition with what its schema makes possible. Validators
@@ -80,6 +82,7 @@ func (v *version) newChecks() (*checks, error) {
 			}
 		}
 	}
+	celenv.Install()
 	c.rules = cel.NewValidator(v.schema, true, celconfig.PerCallLimit)
 	return c, nil
 }

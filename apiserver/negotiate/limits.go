@@ -32,11 +32,13 @@ func (c *Codecs) checkLimits(m Media, data []byte, kind *schema.GroupVersionKind
 			return err
 		}
 	}
-	named, err := kjson.DefaultMetaFactory.Interpret(data)
-	if err != nil {
-		return nil
-	}
-	return decodelimit.JSON(data, c.typeOf(*named, kind, into))
+	return decodelimit.JSONFunc(data, func() reflect.Type {
+		named, err := kjson.DefaultMetaFactory.Interpret(data)
+		if err != nil {
+			return nil
+		}
+		return c.typeOf(*named, kind, into)
+	})
 }
 
 // typeOf completes a partly named kind as the serializers do, and returns its Go type.

@@ -117,6 +117,9 @@ func Strategic(original, into runtime.Object, body []byte, strict bool) (problem
 	if err != nil {
 		return nil, nil, apierrors.NewBadRequest(err.Error())
 	}
+	if err := checkMergeCost(before, patch, into); err != nil {
+		return nil, patch, err
+	}
 	after, err := strategicpatch.StrategicMergeMapPatch(before, patch, into)
 	if err != nil {
 		return nil, patch, strategicError(err)

@@ -267,3 +267,6 @@ func (g *Registry) Store(gr schema.GroupResource) (seams.Store, bool) {
 	}
 	return &direct{rs[0]}, true
 }
+
+// StoreOf returns a store for one version of a resource, whether or not that version is served.
+func (g *Registry) StoreOf(version *seams.Served) seams.Store { return &direct{g.newResource(version)} }

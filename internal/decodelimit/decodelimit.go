@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
 )
 
 const (
@@ -28,7 +30,7 @@ const (
 
 var (
 	errDepth   = fmt.Errorf("exceeded max depth: objects and lists may be nested at most %d levels deep", MaxDepth)
-	errNesting = errors.New("the document is nested too deeply for its size; flatten or split it")
+	errNesting = errors.New("the document is nested too deeply for its size, or has many items below very long keys; flatten or split it")
 	errDecoded = fmt.Errorf("the document has too many items: it would decode to more than %d MiB", maxDecoded>>20)
 	errAliases = fmt.Errorf("document contains excessive aliasing: it expands to more than %d MiB", maxExpanded>>20)
 	errTime    = errors.New("timestamps must be between the years 0 and 9999 in UTC")
@@ -42,6 +44,14 @@ func (b *budget) spend(t reflect.Type) error {
 		return errDecoded
 	}
 	return nil
+}
+
+// Quantity parses a quantity that a user wrote in a string, such as a name or an annotation.
+func Quantity(text string) (resource.Quantity, error) {
+	if err := checkQuantity(text); err != nil {
+		return resource.Quantity{}, err
+	}
+	return resource.ParseQuantity(text)
 }
 
 // checkQuantity checks the magnitude of a quantity and leaves its syntax to the parser.

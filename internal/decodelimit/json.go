@@ -12,6 +12,14 @@ import (
 // JSON checks a document that will be decoded into t, which is nil for an untyped document.
 // Syntax errors are left to the decoder.
 func JSON(data []byte, t reflect.Type) error {
+	if t == nil {
+		return JSONFunc(data, nil)
+	}
+	return JSONFunc(data, func() reflect.Type { return t })
+}
+
+// JSONFunc is like JSON for a type that is costly to find. Most documents do not need it.
+func JSONFunc(data []byte, typeOf func() reflect.Type) error {
 	items, nesting, err := scan(data)
 	if err != nil {
 		return err
@@ -21,12 +29,12 @@ func JSON(data []byte, t reflect.Type) error {
 	}
 	// No API struct is large enough for this many items to exceed maxDecoded.
 	const fewItems = 10000
-	if t == nil || items < fewItems && !hasUnusualValue(data) || !json.Valid(data) {
+	if typeOf == nil || items < fewItems && !hasUnusualValue(data) || !json.Valid(data) {
 		return nil
 	}
 	w := jsonWalker{tokens: json.NewDecoder(bytes.NewReader(data))}
 	w.tokens.UseNumber()
-	return w.value(indirect(t))
+	return w.value(indirect(typeOf()))
 }
 
 // Indentable reports whether a response, which may list many objects, is shallow enough to indent.
@@ -37,15 +45,19 @@ func Indentable(data []byte) bool {
 }
 
 // scan checks the depth. It returns an upper bound of the number of items and members, and the sum
-// of the depths of all bytes.
+// of the depths of all bytes. Each item also adds the long keys above it, because validation
+// repeats them in the item's path.
 func scan(data []byte) (items int, nesting int64, err error) {
 	var depth int64
 	inString := false
+	const usualKey = 64
+	var quote, keyLength int         // keyLength is that of the latest string in this member
+	var longKeys [MaxDepth + 1]int32 // by depth, the total length of the long keys above
 	for i := 0; i < len(data); i++ {
 		nesting += depth
 		switch c := data[i]; {
 		case c == '"':
-			inString = !inString
+			inString, quote, keyLength = !inString, i, i-quote
 		case inString:
 			if c == '\\' {
 				i++
@@ -55,10 +67,14 @@ func scan(data []byte) (items int, nesting int64, err error) {
 			if depth++; depth > MaxDepth {
 				return 0, 0, errDepth
 			}
+			longKeys[depth] = longKeys[depth-1] + int32(max(keyLength-usualKey, 0))
+			keyLength = 0
 		case c == '}' || c == ']':
-			depth--
+			depth = max(depth-1, 0)
 		case c == ',':
 			items++
+			nesting += int64(longKeys[depth])
+			keyLength = 0
 		}
 	}
 	return items, nesting, nil

@@ -23,6 +23,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/apiserver/admission/match"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
+	"github.com/skiff-k8s/skiff/internal/celenv"
 )
 
 // Config configures Mutating and Validating.
@@ -65,7 +66,7 @@ type bound[B any] struct {
 
 // newCompiler knows the variables of one policy; its expressions are of a stored object.
 func newCompiler(variables []admissionregistrationv1.Variable, vars plugincel.OptionalVariableDeclarations) (*plugincel.CompositedCompiler, error) {
-	c, err := plugincel.NewCompositedCompiler(environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()))
+	c, err := plugincel.NewCompositedCompiler(celenv.Base())
 	if err != nil {
 		return nil, fmt.Errorf("build CEL environment: %w", err)
 	}

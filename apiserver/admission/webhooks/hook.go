@@ -17,11 +17,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	plugincel "k8s.io/apiserver/pkg/admission/plugin/cel"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
-	"k8s.io/apiserver/pkg/cel/environment"
 
 	"github.com/skiff-k8s/skiff/apiserver/admission/match"
 	"github.com/skiff-k8s/skiff/apiserver/lookup"
 	"github.com/skiff-k8s/skiff/apiserver/webhook"
+	"github.com/skiff-k8s/skiff/internal/celenv"
 )
 
 // Config configures Mutating and Validating.
@@ -68,7 +68,7 @@ type reader struct {
 
 func newReader() *reader {
 	return &reader{sync.OnceValue(func() plugincel.ConditionCompiler {
-		return plugincel.NewConditionCompiler(environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()))
+		return plugincel.NewConditionCompiler(celenv.Base())
 	})}
 }
 
