@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	listers "k8s.io/client-go/listers/certificates/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
@@ -106,6 +107,9 @@ func (a *ServingApprover) reconcile(ctx context.Context, key controller.Key) (ti
 	}
 	if err := owners.check(request, node); err != nil {
 		a.cfg.Logger.Warn("kubelet serving certificate needs an administrator's approval", "request", c.Name, "node", node.Name, "reason", err)
+		// kubectl describe finds a Node's events by its name in place of its UID.
+		a.cfg.Events.Eventf(&corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: types.UID(node.Name)}, corev1.EventTypeWarning, "ServingCertificatePending",
+			"Logs and exec need a serving certificate, which was not approved: %v. Resolve the conflict, or run: kubectl certificate approve %s", err, c.Name)
 		return recheck, nil
 	}
 	next := c.DeepCopy()

@@ -2,7 +2,6 @@ package join
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -28,7 +26,6 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/cluster/internal/settings"
 	"github.com/skiff-k8s/skiff/host/netlink"
-	"github.com/skiff-k8s/skiff/kubelet/certificates"
 )
 
 // JoinOptions say which cluster a machine joins, and as what.
@@ -226,7 +223,7 @@ func (o *JoinOptions) enroll(ctx context.Context, n *config.NodeConfig, token ad
 	if err != nil {
 		return fmt.Errorf("create client: %w", err)
 	}
-	if err := NameFree(ctx, client, n.NodeName); err != nil {
+	if err := workerNameFree(ctx, client, n.NodeName); err != nil {
 		return Explain(n.Server, err)
 	}
 	if err := readSettings(ctx, n, client, ca); err != nil {
@@ -245,9 +242,7 @@ func (o *JoinOptions) enroll(ctx context.Context, n *config.NodeConfig, token ad
 	if err := CheckNode(n); err != nil {
 		return err
 	}
-	fmt.Fprintf(o.Progress, "token accepted; waiting for the certificate of node %s\n", n.NodeName)
-	cert, key, err := certificates.Request(ctx, client, &x509.CertificateRequest{Subject: admin.NodeSubject(n.NodeName)},
-		certificatesv1.KubeAPIServerClientKubeletSignerName, certificatesv1.UsageClientAuth, o.Logger)
+	cert, key, err := o.requestCertificate(ctx, client, n.NodeName)
 	if err != nil {
 		return Explain(n.Server, err)
 	}
