@@ -31,6 +31,8 @@ const (
 	leaderRecord = "control-plane.alpha.kubernetes.io/leader"
 	// maxPerSubset bounds the addresses that are mirrored.
 	maxPerSubset = 1000
+	// maxCopiedBytes bounds the metadata of all slices of one Endpoints object, which each slice copies.
+	maxCopiedBytes = 8 << 20
 )
 
 // Controller mirrors.
@@ -67,6 +69,13 @@ func wanted(e *corev1.Endpoints, s *corev1.Service) bool {
 		return false
 	}
 	return e.Labels[discoveryv1.LabelSkipMirror] != "true" && s.Spec.Selector == nil && s.Spec.Type != corev1.ServiceTypeExternalName
+}
+
+// subsetLimit returns how many subsets fit in maxCopiedBytes.
+func subsetLimit(e *corev1.Endpoints) int {
+	const sliceOverhead = 1 << 10
+	copied := metav1.ObjectMeta{Labels: e.Labels, Annotations: e.Annotations}
+	return maxCopiedBytes / (sliceOverhead + copied.Size() - len(e.Annotations[corev1.LastAppliedConfigAnnotation]))
 }
 
 // mirror makes the slices: one for each subset and family.
@@ -145,6 +154,11 @@ func (c *Controller) reconcile(ctx context.Context, key controller.Key) (time.Du
 		return 0, fmt.Errorf("reading Service: %w", serr)
 	}
 	if err == nil && serr == nil && e.DeletionTimestamp == nil && wanted(e, s) {
+		if limit := subsetLimit(e); len(e.Subsets) > limit {
+			c.cfg.Events.Eventf(e, corev1.EventTypeWarning, "TooManySubsetsToMirror",
+				"Only the first %d of %d subsets are mirrored to EndpointSlices. Use fewer subsets, labels or annotations", limit, len(e.Subsets))
+			e = &corev1.Endpoints{ObjectMeta: e.ObjectMeta, Subsets: e.Subsets[:limit]}
+		}
 		want = mirror(e, s)
 	}
 	client := c.cfg.Client.DiscoveryV1().EndpointSlices(key.Namespace)

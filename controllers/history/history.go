@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -28,6 +29,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/skiff-k8s/skiff/controllers/ownership"
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 // Store reads and writes revisions.
@@ -80,7 +82,12 @@ func Template(r *appsv1.ControllerRevision) (*corev1.PodTemplateSpec, error) {
 			Template corev1.PodTemplateSpec `json:"template"`
 		} `json:"spec"`
 	}
-	if err := json.Unmarshal(r.Data.Raw, &patch); err != nil {
+	// The API server stores the data without checking it as a template.
+	err := decodelimit.JSON(r.Data.Raw, reflect.TypeOf(patch))
+	if err == nil {
+		err = json.Unmarshal(r.Data.Raw, &patch)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("decoding ControllerRevision %s: %w", r.Name, err)
 	}
 	return &patch.Spec.Template, nil

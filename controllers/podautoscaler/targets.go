@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
+
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 )
 
 // kinds finds the resources of kinds by discovery of their group alone.
@@ -129,7 +132,10 @@ func get(ctx context.Context, client rest.Interface, path string, params map[str
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(raw, into); err != nil {
+	if err = decodelimit.JSON(raw, reflect.TypeOf(into)); err == nil {
+		err = json.Unmarshal(raw, into)
+	}
+	if err != nil {
 		return fmt.Errorf("reading the answer to %s: %w", path, err)
 	}
 	return nil

@@ -275,7 +275,15 @@ func (c *Controller) create(ctx context.Context, set *appsv1.StatefulSet, pod *c
 	return c.tell(set, pod, "create", err)
 }
 
+// maxClaimLabelBytes bounds the labels that the claims of one pod copy from the selector.
+const maxClaimLabelBytes = 64 << 10
+
 func (c *Controller) makeClaims(ctx context.Context, set *appsv1.StatefulSet, ordinal int) error {
+	if n := len(set.Spec.VolumeClaimTemplates); n > 1 && n*set.Spec.Selector.Size() > maxClaimLabelBytes {
+		err := fmt.Errorf("copying the selector to %d claims exceeds the limit of %d KiB per pod; use a smaller selector or fewer volumeClaimTemplates", n, maxClaimLabelBytes>>10)
+		c.cfg.Events.Event(set, corev1.EventTypeWarning, "FailedCreate", err.Error())
+		return err
+	}
 	for _, want := range claims(set, ordinal) {
 		have, err := c.claims.PersistentVolumeClaims(set.Namespace).Get(want.Name)
 		switch {
