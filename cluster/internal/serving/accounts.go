@@ -20,6 +20,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/skiff-k8s/skiff/controllers"
+	"github.com/skiff-k8s/skiff/internal/watchretry"
 )
 
 // ProcessIdentity tells this process from all others, for leader election.
@@ -50,6 +51,7 @@ func AccountClients(base *rest.Config, issuer kubernetes.Interface, log *slog.Lo
 		cfg.UserAgent = base.UserAgent + "/" + account
 		source := &accountTokens{account: account, client: issuer, clock: clock.RealClock{}, log: log}
 		cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return withToken{source, next} })
+		cfg.Wrap(watchretry.Wrap)
 		clients, err := RemoteClients(cfg)
 		if err != nil { // the base configuration has worked
 			panic(err)

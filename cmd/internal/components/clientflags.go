@@ -13,6 +13,7 @@ import (
 	componentv1 "k8s.io/component-base/config/v1alpha1"
 
 	"github.com/skiff-k8s/skiff/cluster"
+	"github.com/skiff-k8s/skiff/internal/watchretry"
 )
 
 // client are upstream's flags of how a component reaches the API server.
@@ -55,6 +56,7 @@ func clientConfig(name, file, master string) (*rest.Config, error) {
 		return nil, fmt.Errorf("--%s: %w", name, err)
 	}
 	cfg.UserAgent = "skiff"
+	cfg.Wrap(watchretry.Wrap)
 	cfg.ContentType = runtime.ContentTypeProtobuf
 	cfg.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 	return cfg, nil
