@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -58,6 +59,8 @@ type Caches struct {
 	confirm   confirmer
 	feed      feed
 	mutations mutations
+	// tidied is the revision at the last Tidy, and aged the one at the Tidy before.
+	tidied, aged atomic.Int64
 
 	mu      sync.Mutex
 	byKey   map[string]*resource
@@ -281,6 +284,7 @@ func (s *Caches) upkeep(ctx context.Context) {
 // Tidy lets go of history that is old at now, and of forms that have not been used since
 // the last time. Run does so by itself.
 func (s *Caches) Tidy(now time.Time) {
+	s.aged.Store(s.tidied.Swap(s.feed.revision()))
 	s.mu.Lock()
 	all := make([]*resource, 0, len(s.byKey))
 	for _, r := range s.byKey {

@@ -241,3 +241,30 @@ func TestContinueForm(t *testing.T) {
 		t.Errorf("token %s, want %s", got, want)
 	}
 }
+
+func TestContinueTokenOfAQuietResourceExpires(t *testing.T) {
+	w := start(t, func(*Config) {})
+	w.create(t, pod("ns", "a"))
+	w.create(t, pod("ns", "b"))
+	first, err := w.pods.List(t.Context(), ListOptions{Limit: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.create(t, pod("ns", "c"))
+	w.consistent(t)
+	for range 2 {
+		w.pods.caches.Tidy(time.Now())
+	}
+	next := ListOptions{Limit: 1, Continue: first.Continue}
+	if _, err := w.pods.List(t.Context(), next); err != nil {
+		t.Fatalf("before compaction: %v", err)
+	}
+	if err := w.store.Compact(t.Context(), first.Revision+1); err != nil {
+		t.Fatal(err)
+	}
+	_, err = w.pods.List(t.Context(), next)
+	var status apierrors.APIStatus
+	if !apierrors.IsResourceExpired(err) || !errors.As(err, &status) || status.Status().Continue == "" {
+		t.Errorf("after compaction: %v, want 410 with a new token", err)
+	}
+}

@@ -282,6 +282,9 @@ func (r *resource) exactly(ctx context.Context, rev int64) (source, error) {
 	if err := r.atLeast(ctx, rev); err != nil {
 		return nil, err
 	}
+	if r.compacted(ctx, rev) {
+		return nil, expiredList()
+	}
 	r.mu.Lock()
 	v, err := r.currentLocked()
 	if err != nil {
@@ -333,4 +336,18 @@ func (p *past) ascend(ctx context.Context, from string, yield func(*entry) bool)
 		}
 		o.From = page.KVs[len(page.KVs)-1].Key + "\x00"
 	}
+}
+
+// compacted reports whether the store has compacted an old revision. The history of a quiet
+// resource outlasts the store's, but continue tokens must expire as they do upstream. Recent
+// revisions are not checked, so that ordinary paging needs no store read.
+func (r *resource) compacted(ctx context.Context, rev int64) bool {
+	if rev > r.caches.aged.Load() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.caches.cfg.ReadTimeout)
+	defer cancel()
+	// No name contains "%", so this range is empty and cheap.
+	_, err := r.caches.cfg.Store.List(ctx, r.prefix+"%/", store.ListOptions{Revision: rev, Limit: 1})
+	return errors.Is(err, store.ErrCompacted)
 }
