@@ -18,6 +18,11 @@ RELEASE_DIR = $(CACHE)/release-$(RELEASE)
 export CGO_ENABLED := 0
 export GOFLAGS := -buildvcs=false -trimpath
 
+# Under sudo, only make up adds its cluster to the user's kubeconfig.
+ifeq ($(filter up,$(MAKECMDGOALS)),)
+unexport SUDO_UID
+endif
+
 SKIFF_LDFLAGS   := -s -w -X $(MODULE)/version.Commit=$(COMMIT)
 KUBECTL_LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(KUBERNETES) \
 	-X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37 \

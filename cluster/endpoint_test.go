@@ -128,7 +128,7 @@ func TestJoinControlPlaneFlags(t *testing.T) {
 		join            join.ControlPlaneJoin
 	}{
 		{"no key", "--certificate-key is required", "", join.ControlPlaneJoin{Server: "192.0.2.1", Token: token}},
-		{"bad key", "--certificate-key is no key", "", join.ControlPlaneJoin{Server: "192.0.2.1", Token: token, CertificateKey: "12"}},
+		{"bad key", "--certificate-key is not a valid key", "", join.ControlPlaneJoin{Server: "192.0.2.1", Token: token, CertificateKey: "12"}},
 		{"no server", "--server is required", "", join.ControlPlaneJoin{Token: token, CertificateKey: key}},
 		{"no token", "--token is required", "", join.ControlPlaneJoin{Server: "192.0.2.1", CertificateKey: key}},
 		{"no hash", "has no hash of the cluster's CA", "", join.ControlPlaneJoin{Server: "192.0.2.1", Token: token[:23], CertificateKey: key}},

@@ -36,12 +36,12 @@ func TestTokens(t *testing.T) {
 		{in: "abcdef.0123456789abcdef", want: admin.Token{ID: "abcdef", Secret: "0123456789abcdef"}},
 		{in: "abcdef.0123456789abcdef@" + hash, want: admin.Token{ID: "abcdef", Secret: "0123456789abcdef", CAHash: hash}},
 		{in: "abcdef.0123456789abcdef@" + strings.ToUpper(hash), want: admin.Token{ID: "abcdef", Secret: "0123456789abcdef", CAHash: hash}},
-		{in: "", err: "no token"},
-		{in: "abcdef", err: "no token"},
-		{in: "ABCDEF.0123456789abcdef", err: "no token"},
-		{in: "abcdef.0123456789abcdef@", err: "no hash"},
-		{in: "abcdef.0123456789abcdef@sha256:00", err: "no hash"},
-		{in: "abcdef.0123456789abcdef@md5:" + strings.Repeat("0a", 32), err: "no hash"},
+		{in: "", err: "not a token"},
+		{in: "abcdef", err: "not a token"},
+		{in: "ABCDEF.0123456789abcdef", err: "not a token"},
+		{in: "abcdef.0123456789abcdef@", err: "not a hash"},
+		{in: "abcdef.0123456789abcdef@sha256:00", err: "not a hash"},
+		{in: "abcdef.0123456789abcdef@md5:" + strings.Repeat("0a", 32), err: "not a hash"},
 	} {
 		got, err := admin.ParseToken(c.in)
 		if got != c.want || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
@@ -83,7 +83,7 @@ func TestJoin(t *testing.T) {
 	}
 	other := o
 	other.NodeName = "two"
-	if _, err := join.Join(t.Context(), other); err == nil || !strings.Contains(err.Error(), `is node "one"`) {
+	if _, err := join.Join(t.Context(), other); err == nil || !strings.Contains(err.Error(), "cannot be changed from one") {
 		t.Errorf("as another node: %v", err)
 	}
 }

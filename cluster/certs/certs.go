@@ -59,7 +59,7 @@ func NewKey() string {
 func ParseKey(s string) ([]byte, error) {
 	key, err := hex.DecodeString(s)
 	if err != nil || len(key) != keySize {
-		return nil, errors.New("is no key of 64 hexadecimal digits; skiff token create --control-plane prints one")
+		return nil, errors.New("is not a valid key of 64 hexadecimal digits; skiff token create --control-plane prints one")
 	}
 	return key, nil
 }
@@ -156,7 +156,7 @@ func keeper(ctx context.Context, client kubernetes.Interface, now time.Time) (*m
 		Type:       "bootstrap.kubernetes.io/token",
 		StringData: map[string]string{
 			"token-id": id, "token-secret": secret,
-			"description": "ends the life of the secret " + SecretName,
+			"description": "expires the Secret " + SecretName,
 			"expiration":  now.Add(Life).UTC().Format(time.RFC3339),
 		},
 	}
@@ -205,7 +205,7 @@ func Download(ctx context.Context, client kubernetes.Interface, key []byte) (Bun
 	}
 	secret, err := client.CoreV1().Secrets(metav1.NamespaceSystem).Get(ctx, SecretName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
-		return Bundle{}, fmt.Errorf("the cluster's keys are not available (Secret kube-system/%s lives for %s): make a new command on a control plane: skiff token create --control-plane", SecretName, Life)
+		return Bundle{}, fmt.Errorf("the cluster's keys are not available (Secret kube-system/%s expires after %s): create a new join command on a control plane: skiff token create --control-plane", SecretName, Life)
 	}
 	if err != nil {
 		return Bundle{}, fmt.Errorf("read secret %s: %w", SecretName, err)

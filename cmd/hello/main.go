@@ -19,8 +19,8 @@ import (
 
 func main() {
 	port := flag.String("port", env("PORT", "8080"), "TCP port to serve on (environment: PORT)")
-	version := flag.String("version", env("HELLO_VERSION", "v1"), "version to tell (environment: HELLO_VERSION)")
-	message := flag.String("message", env("HELLO_MESSAGE", "Hello from skiff"), "what to say (environment: HELLO_MESSAGE)")
+	version := flag.String("version", env("HELLO_VERSION", "v1"), "version to report (environment: HELLO_VERSION)")
+	message := flag.String("message", env("HELLO_MESSAGE", "Hello from skiff"), "message to serve (environment: HELLO_MESSAGE)")
 	flag.Parse()
 	if err := run(*port, *version, *message); err != nil {
 		fmt.Fprintf(os.Stderr, "hello: %v\n", err)

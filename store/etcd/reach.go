@@ -191,7 +191,7 @@ func (s *Client) refused(err error) error {
 		}
 		return &settingsError{fmt.Sprintf("it does not take --etcd-certfile %s (%v)", s.cfg.CertFile, remote.Err)}
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return errors.New("it ended the connection during the TLS handshake")
+		return errors.New("it closed the connection during the TLS handshake")
 	}
 	return fmt.Errorf("TLS handshake: %w", err)
 }

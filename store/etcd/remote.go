@@ -113,7 +113,7 @@ func (w *remoteWatcher) failed(ctx context.Context, r clientv3.WatchResponse, ok
 	case !ok && w.ctx.Err() != nil:
 		return w.ctx.Err()
 	case !ok:
-		return fmt.Errorf("%w: etcd has ended the watch", store.ErrUnavailable)
+		return fmt.Errorf("%w: etcd closed the watch", store.ErrUnavailable)
 	case r.CompactRevision != 0:
 		return compacted(w.prefix, w.from, r.CompactRevision)
 	case r.Err() != nil:

@@ -86,7 +86,7 @@ func newOwnBalancers(c *config.Config, s *apiServer, log *slog.Logger) (componen
 		cfg, hc := inProcess(s.server, u)
 		client, err := kubernetes.NewForConfigAndClient(cfg, hc)
 		if err != nil {
-			return cloud.Clients{}, fmt.Errorf("make client (%s): %w", account, err)
+			return cloud.Clients{}, fmt.Errorf("create client (%s): %w", account, err)
 		}
 		cfg.Transport = s.server.Transport(u)
 		return cloud.Clients{Kubernetes: client, REST: cfg}, nil
@@ -165,7 +165,7 @@ func CheckPools(c *config.Config, pools []string) (int, error) {
 		}
 		for _, ip := range c.NodeIPs {
 			if s.Contains(ip) {
-				return i, fmt.Errorf("it has %s in it, this node's own address; leave that out by FIRST-LAST", ip)
+				return i, fmt.Errorf("it contains this node's address %s; exclude it with FIRST-LAST ranges", ip)
 			}
 		}
 	}

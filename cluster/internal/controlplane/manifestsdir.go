@@ -26,11 +26,11 @@ func newOwnManifests(p config.Paths, s *apiServer, log *slog.Logger) (component.
 func newManifests(p config.Paths, cfg *rest.Config, hc *http.Client, log *slog.Logger) (component.Component, error) {
 	client, err := dynamic.NewForConfigAndClient(dynamic.ConfigFor(cfg), hc)
 	if err != nil {
-		return nil, fmt.Errorf("make client of manifests: %w", err)
+		return nil, fmt.Errorf("create the client for manifests: %w", err)
 	}
 	disc, err := discovery.NewDiscoveryClientForConfigAndClient(cfg, hc)
 	if err != nil {
-		return nil, fmt.Errorf("make client of manifests: %w", err)
+		return nil, fmt.Errorf("create the client for manifests: %w", err)
 	}
 	return manifests.New(manifests.Config{Dir: p.Manifests(), StatusFile: p.ManifestsStatus(), Client: client, Discovery: disc,
 		Tooling: "skiff/" + version.Skiff, Logger: log})
@@ -42,7 +42,7 @@ func newRemoteManifests(c *config.Config, p config.Paths, creds *admin.Credentia
 		TLSClientConfig: rest.TLSClientConfig{CAData: creds.CA.Cert, CertData: creds.Admin.Cert, KeyData: creds.Admin.Key}}
 	hc, err := rest.HTTPClientFor(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("make client of manifests: %w", err)
+		return nil, fmt.Errorf("create the client for manifests: %w", err)
 	}
 	return newManifests(p, cfg, hc, log)
 }

@@ -5,12 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -21,6 +18,7 @@ import (
 	"github.com/skiff-k8s/skiff/cluster/internal/admin"
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/component"
+	"github.com/skiff-k8s/skiff/internal/watchretry"
 )
 
 // Client talks to the API server as the node.
@@ -32,7 +30,7 @@ func Client(n *config.NodeConfig, creds *admin.NodeCredentials) (kubernetes.Inte
 			ContentType:        runtime.ContentTypeProtobuf,
 			AcceptContentTypes: runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON,
 		},
-		WrapTransport: func(next http.RoundTripper) http.RoundTripper { return watchRetrier{next} },
+		WrapTransport: watchretry.Wrap,
 	}
 	if n.PartOf != "" { // the API server is on this host, whatever HTTPS_PROXY says
 		cfg.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
@@ -43,27 +41,6 @@ func Client(n *config.NodeConfig, creds *admin.NodeCredentials) (kubernetes.Inte
 	}
 	return client, nil
 }
-
-// watchRetrier retries a watch while the API server refuses connections. client-go would back off
-// for up to a minute and ignore cancellation meanwhile, which delays both shutdown and recovery.
-type watchRetrier struct{ next http.RoundTripper }
-
-func (w watchRetrier) RoundTrip(r *http.Request) (*http.Response, error) {
-	for delay := 100 * time.Millisecond; ; delay = min(2*delay, time.Second) {
-		response, err := w.next.RoundTrip(r)
-		if !utilnet.IsConnectionRefused(err) || r.URL.Query().Get("watch") != "true" {
-			return response, err
-		}
-		select {
-		case <-r.Context().Done():
-			return nil, r.Context().Err()
-		case <-time.After(wait.Jitter(delay, 1)):
-		}
-	}
-}
-
-// WrappedRoundTripper implements utilnet.RoundTripperWrapper.
-func (w watchRetrier) WrappedRoundTripper() http.RoundTripper { return w.next }
 
 // runInformers runs a factory's informers. It does not wait for them to stop, because one that is
 // backing off ignores cancellation.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/cluster/internal/config"
 	"github.com/skiff-k8s/skiff/containers"
+	"github.com/skiff-k8s/skiff/internal/decodelimit"
 	"github.com/skiff-k8s/skiff/network/cni"
 )
 
@@ -59,7 +60,7 @@ func bandwidth(annotations map[string]string, key string) (uint64, error) {
 	if !ok {
 		return 0, nil
 	}
-	q, err := resource.ParseQuantity(text)
+	q, err := decodelimit.Quantity(text)
 	if err != nil {
 		return 0, fmt.Errorf("annotation %s=%q: %w", key, text, err)
 	}

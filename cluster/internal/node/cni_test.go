@@ -37,3 +37,9 @@ func TestCNISandbox(t *testing.T) {
 		}
 	}
 }
+
+func TestHugeBandwidthExponentIsRejected(t *testing.T) {
+	if _, err := bandwidth(map[string]string{ingressBandwidth: "1e-999999999"}, ingressBandwidth); err == nil {
+		t.Error("accepted")
+	}
+}

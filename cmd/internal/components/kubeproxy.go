@@ -189,7 +189,7 @@ func (f *proxyFlags) read(log *slog.Logger) error {
 		{"windowsRunAsService", file.WindowsRunAsService},
 	} {
 		if r.set {
-			return fmt.Errorf("--config: %s: %s is not supported; leave it out", f.file, r.field)
+			return fmt.Errorf("--config: %s: %s is not supported; remove it", f.file, r.field)
 		}
 	}
 	if len(file.FeatureGates) > 0 {
