@@ -8,6 +8,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/containers/internal/diskspace"
 )
 
 // CopyFrom adds a layer of another layer directory, which may be in use. Files are copied, not
@@ -27,7 +29,7 @@ func (l *Layers) CopyFrom(ctx context.Context, root string, chain digest.Digest)
 	}
 	defer os.RemoveAll(tmp)
 	// A layer is renamed before it is deleted, so a concurrent deletion fails the copy.
-	if err := (copiedInodes{}).children(ctx, filepath.Join(root, chain.Encoded()), tmp); err != nil {
+	if err := (layerCopy{diskspace.NewGuard(tmp), map[uint64]string{}}).children(ctx, filepath.Join(root, chain.Encoded()), tmp); err != nil {
 		return err
 	}
 	if err := syncFS(tmp); err != nil {
@@ -36,10 +38,14 @@ func (l *Layers) CopyFrom(ctx context.Context, root string, chain digest.Digest)
 	return os.Rename(tmp, l.dir(chain))
 }
 
-// copiedInodes maps each inode with several links to its first copy.
-type copiedInodes map[uint64]string
+// layerCopy is one copy in progress.
+type layerCopy struct {
+	space *diskspace.Guard
+	// first maps each inode with several links to its first copy.
+	first map[uint64]string
+}
 
-func (c copiedInodes) children(ctx context.Context, from, to string) error {
+func (c layerCopy) children(ctx context.Context, from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
 		return err
@@ -57,7 +63,7 @@ func (c copiedInodes) children(ctx context.Context, from, to string) error {
 	return nil
 }
 
-func (c copiedInodes) entry(ctx context.Context, from string, dir *os.File) (err error) {
+func (c layerCopy) entry(ctx context.Context, from string, dir *os.File) (err error) {
 	var st unix.Stat_t
 	if err := errors.Join(ctx.Err(), unix.Lstat(from, &st)); err != nil {
 		return err
@@ -65,14 +71,14 @@ func (c copiedInodes) entry(ctx context.Context, from string, dir *os.File) (err
 	base, kind := filepath.Base(from), st.Mode&unix.S_IFMT
 	to := filepath.Join(dir.Name(), base)
 	if kind != unix.S_IFDIR && st.Nlink > 1 {
-		if first, ok := c[st.Ino]; ok {
+		if first, ok := c.first[st.Ino]; ok {
 			return os.Link(first, to)
 		}
-		c[st.Ino] = to
+		c.first[st.Ino] = to
 	}
 	switch kind {
 	case unix.S_IFREG, unix.S_IFLNK:
-		_, err = copyUp(from, int(dir.Fd()), base)
+		_, err = copyUp(c.space, from, int(dir.Fd()), base)
 		return err
 	case unix.S_IFDIR:
 		if err = os.Mkdir(to, 0o700); err == nil {
