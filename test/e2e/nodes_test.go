@@ -232,7 +232,7 @@ func TestNodes(t *testing.T) {
 			{[]string{"node", "add", "x", "--labels", "-a=b"}, []string{"label", "-a"}},
 			{[]string{"up", "--detach", "--nodes", "1"}, []string{"--nodes 1", "skiff node rm"}},
 			{[]string{"up", "--detach", "--nodes", "0"}, []string{"--nodes 0"}},
-			{[]string{"up", "--detach", "--pod-cidr", "10.9.0.0/16"}, []string{"--pod-cidr", "10.9.0.0/16", "stays"}},
+			{[]string{"up", "--detach", "--pod-cidr", "10.9.0.0/16"}, []string{"--pod-cidr", "10.9.0.0/16", "cannot be changed"}},
 			{[]string{"image", "ls", "--node", "none"}, []string{"--node none"}},
 		} {
 			oneLine(t, exec.Command(c.skiff, append(m.args, "--data-dir", c.dir)...), m.want)
