@@ -107,9 +107,9 @@ GO_TEST  = $(GO) test -json -count=1 -vet=off -timeout 30m -tags $(TAGS)
 PROGRAMS = SKIFF_BIN=$(CURDIR)/bin/skiff KUBECTL_BIN=$(CURDIR)/bin/kubectl ETCDCTL_BIN=$(CACHE)/etcdctl ETCDUTL_BIN=$(CACHE)/etcdutl \
 	SKIFF_RELEASE_BIN=$(shell ls $(RELEASE_DIR)/bin/skiff 2>/dev/null)
 
-# Most tests wait rather than compute, so more packages than cores run at a time.
-JOBS     ?= $(shell echo $$(($$(nproc) + 1)))
-PACKAGES ?= $(shell $(GO) list ./... | grep -v /test/e2e)
+# Most tests wait rather than compute, so more packages than cores run at a time, the longest first.
+JOBS     ?= $(shell echo $$(($$(nproc) + 3)))
+PACKAGES ?= ./kubelet ./proxy ./network/policy ./containers $(shell $(GO) list ./... | grep -v /test/e2e)
 .PHONY: unit
 unit: build test-tools ## run the package tests, including those that need root (PACKAGES=list, RUN=regex)
 	@$(PROGRAMS) $(GO_TEST) -p $(JOBS) -run '$(value RUN)' $(PACKAGES) | $(TALLY)

@@ -55,7 +55,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	check := func(stage string) {
 		t.Helper()
 		eventually(t, 2*time.Minute, stage+": a pod should read its volumes and reach a Service by name", func() error {
-			out, err := c.try("exec", "db-0", "--", "sh", "-c", "cat /data/file /secret/a && busybox wget -q -T 2 -O /dev/null http://web/healthz")
+			out, err := c.try("exec", "db-0", "--", "sh", "-c", `cat /data/file /secret/a && printf 'GET /healthz HTTP/1.0\r\n\r\n' | busybox nc -w 2 web 80 | busybox grep -q '200 OK'`)
 			if err == nil && out != "claim\nb" {
 				err = fmt.Errorf("read %q", out)
 			}

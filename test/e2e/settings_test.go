@@ -20,7 +20,7 @@ func TestSettingsChangeARunningCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(policy, "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}")
+	write(policy, "---\n{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}")
 	write(scheduler, "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration, profiles: [{schedulerName: custom}]}")
 	up := func(args ...string) *exec.Cmd {
 		return exec.Command(c.skiff, append([]string{"up", "--detach", "--data-dir", c.dir}, args...)...)
@@ -44,7 +44,7 @@ controllerManager: {extraArgs: {leader-elect-lease-duration: 33s}}
 	c.k(t, "wait", "--timeout=60s", "--for=condition=PodScheduled", "pod/p")
 
 	node := c.pid(t, "node")
-	write(policy, "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
+	write(policy, "---\n{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
 	c.up(t)
 	eventually(t, time.Minute, "the edited audit policy should apply", func() error {
 		if text, err := os.ReadFile(log); !strings.Contains(string(text), `"level":"Metadata"`) {
