@@ -100,7 +100,7 @@ func CAHashes(bundle []byte) ([]string, error) {
 
 const (
 	tokenType   corev1.SecretType = "bootstrap.kubernetes.io/token"
-	tokenPrefix                   = "bootstrap-token-"
+	tokenPrefix string            = "bootstrap-token-"
 )
 
 // CreateToken makes a token that lives for ttl, for ever if that is 0, of the cluster in p.

@@ -125,9 +125,7 @@ func uplink(c *config.Config, p config.Paths, s config.NodeSpec) netlink.Uplink 
 		u.Addresses = append(u.Addresses, netip.PrefixFrom(a, c.NodeSubnets[i].Bits()))
 		u.Gateways = append(u.Gateways, HostOf(c.NodeSubnets[i]))
 	}
-	for _, a := range c.Node().NodeIPs {
-		u.OnLink = append(u.OnLink, a)
-	}
+	u.OnLink = append(u.OnLink, c.Node().NodeIPs...)
 	return u
 }
 

@@ -113,7 +113,6 @@ type delegated struct {
 	authentication, authorization string
 	skipLookup, tolerate          bool
 	clientCA                      string
-	frontProxy                    frontProxyFlags
 	public                        []string
 	profiling                     bool
 }
