@@ -46,7 +46,8 @@ type Controller struct {
 	mu    sync.Mutex
 	graph *graph
 	// restart stops this collector after a panic that may have damaged the graph.
-	restart context.CancelCauseFunc
+	// It is a pointer because Controller was released as a comparable type.
+	restart *context.CancelCauseFunc
 }
 
 // New makes the controller.
@@ -65,8 +66,9 @@ func (c *Controller) Run(ctx context.Context) error {
 func (c *Controller) run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	ctx, c.restart = context.WithCancelCause(ctx)
-	defer c.restart(nil)
+	ctx, restart := context.WithCancelCause(ctx)
+	defer restart(nil)
+	c.restart = &restart
 	c.graph = newGraph()
 	c.look = controller.NewLoop(controllerName, workers, c.cfg.Clock, c.cfg.Logger, c.attempt)
 	c.orphans = controller.NewLoop(controllerName, workers, c.cfg.Clock, c.cfg.Logger, c.letGo)
@@ -87,7 +89,7 @@ func (c *Controller) run(ctx context.Context) error {
 
 func (c *Controller) restartOnPanic() {
 	if value := recover(); value != nil {
-		c.restart(panics.Record(c.cfg.Logger, controllerName, value))
+		(*c.restart)(panics.Record(c.cfg.Logger, controllerName, value))
 	}
 }
 
