@@ -167,3 +167,13 @@ func TestPanicUnderRequestFailsMember(t *testing.T) {
 		t.Errorf("Run: %v, want the panic", err)
 	}
 }
+
+func TestRequestDuringShutdownIsNotAFailure(t *testing.T) {
+	v := launch(t, Config{DataDir: t.TempDir()}).await(t)
+	if err := v.end(t); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := v.local.Range(t.Context(), nil); !errors.Is(err, store.ErrClosed) || len(v.Server.failure) > 0 {
+		t.Errorf("request: %v with %d failures, want ErrClosed and none", err, len(v.Server.failure))
+	}
+}

@@ -18,6 +18,13 @@ func (s *Server) failOnPanic(err *error) {
 }
 
 func (s *Server) panicked(value any) {
+	select {
+	case <-s.ended:
+		// Peers are served until etcd has stopped, so a request can find the database closed.
+		s.cfg.Logger.Debug("a request failed while etcd was stopping", "panic", value)
+		return
+	default:
+	}
 	s.cfg.Logger.Error("etcd panicked", "panic", value, "stack", string(debug.Stack()))
 	s.fail(fmt.Errorf("etcd panicked: %v", value))
 }
