@@ -12,7 +12,6 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/skiff-k8s/skiff/internal/panics"
@@ -71,7 +70,7 @@ func (m Manager) Run(ctx context.Context) error {
 	defer cancel()
 	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
 	defer broadcaster.Shutdown()
-	broadcaster.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: m.Client.CoreV1().Events("")})
+	broadcaster.StartRecordingToSink(eventSink{ctx, m.Client.CoreV1().Events("")})
 
 	controllers := make([]Controller, len(m.Specs))
 	for i, s := range m.Specs {
