@@ -61,7 +61,12 @@ func (c Client) send(method, path string, obj api.Object) error {
 	c.round.Step(method+" "+path, obj)
 	body, err := json.Marshal(obj)
 	c.round.Must(err)
-	_, err = c.request(method, path, jsonType, jsonType, body)
+	answer, err := c.request(method, path, jsonType, jsonType, body)
+	if err == nil && obj.GetName() == "" { // the server chose the name, which is needed to delete it
+		var created struct{ Metadata struct{ Name string } }
+		c.round.Must(json.Unmarshal(answer, &created))
+		obj.SetName(created.Metadata.Name)
+	}
 	return err
 }
 
