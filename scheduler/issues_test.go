@@ -251,15 +251,15 @@ func TestNominationWithdrawn(t *testing.T) {
 			t.Fatalf("nominated %q: %s", p.Status.NominatedNodeName, message(p))
 		}
 		e.add(testPod("small", "2", "", withPriority(1)))
-		if err := e.client.Tracker().Delete(pods, "ns", "low"); err != nil {
-			t.Fatal(err)
-		}
 		e.client.PrependReactor("create", "pods", func(a k8stesting.Action) (bool, runtime.Object, error) {
 			if a.GetSubresource() == "binding" && a.(k8stesting.CreateAction).GetObject().(*corev1.Binding).Name == "high" {
 				return true, nil, errors.New("never")
 			}
 			return false, nil, nil
 		})
+		if err := e.client.Tracker().Delete(pods, "ns", "low"); err != nil {
+			t.Fatal(err)
+		}
 		e.settle()
 		e.remove("high")
 		time.Sleep(20 * time.Second)

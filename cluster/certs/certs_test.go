@@ -88,7 +88,7 @@ func TestRoundTrip(t *testing.T) {
 func TestBadInput(t *testing.T) {
 	client := fake.NewClientset()
 	raw, _ := ParseKey(NewKey())
-	if _, err := Download(t.Context(), client, raw); err == nil || !strings.Contains(err.Error(), "lives for 2h") {
+	if _, err := Download(t.Context(), client, raw); err == nil || !strings.Contains(err.Error(), "expires after 2h") {
 		t.Errorf("a Secret that is gone: %v", err)
 	}
 	if err := Upload(t.Context(), client, NewKey(), bundle(), "joining", time.Now()); err != nil {
