@@ -131,7 +131,9 @@ func TestIPv6(t *testing.T) {
 	defer host.Close()
 	sh := func(script string) string {
 		t.Helper()
-		out, err := exec.Command("sh", "-ec", script).CombinedOutput()
+		cmd := exec.Command("sh", "-ec", script)
+		cmd.Stderr = t.Output()
+		out, err := cmd.Output()
 		if err != nil {
 			t.Fatalf("%s: %v: %s", script, err, out)
 		}

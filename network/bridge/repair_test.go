@@ -40,7 +40,9 @@ func TestRepairAndRemove(t *testing.T) {
 	check(err)
 	shell := func(script string) string {
 		t.Helper()
-		out, err := exec.Command("sh", "-ec", script, "sh", b.portName("pod"), pod).CombinedOutput()
+		cmd := exec.Command("sh", "-ec", script, "sh", b.portName("pod"), pod)
+		cmd.Stderr = t.Output() // ip warns about namespaces that other tests are creating
+		out, err := cmd.Output()
 		if err != nil {
 			t.Fatalf("%s: %v: %s", script, err, out)
 		}

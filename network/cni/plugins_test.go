@@ -52,7 +52,9 @@ func newHost(t *testing.T, plugins string) *host {
 
 func (h *host) sh(script string) string {
 	h.t.Helper()
-	out, err := exec.Command("sh", "-ec", script).CombinedOutput()
+	cmd := exec.Command("sh", "-ec", script)
+	cmd.Stderr = h.t.Output()
+	out, err := cmd.Output()
 	if err != nil {
 		h.t.Fatalf("%s: %v: %s", script, err, out)
 	}

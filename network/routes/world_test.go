@@ -87,7 +87,9 @@ func enter(ns, script string) *exec.Cmd {
 
 func (w *world) sh(ns, script string) string {
 	w.t.Helper()
-	out, err := enter(ns, script).CombinedOutput()
+	cmd := enter(ns, script)
+	cmd.Stderr = w.t.Output()
+	out, err := cmd.Output()
 	if err != nil {
 		w.t.Fatalf("%s: %v: %s", script, err, out)
 	}
