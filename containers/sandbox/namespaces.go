@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/skiff-k8s/skiff/containers/monitor"
 	"github.com/skiff-k8s/skiff/containers/record"
+	"github.com/skiff-k8s/skiff/internal/osthread"
 	"github.com/skiff-k8s/skiff/internal/panics"
 )
 
@@ -64,10 +64,9 @@ func makeNamespaces(cfg Config) error {
 // the namespaces it has entered.
 func onThread(f func(tid int) error) error {
 	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread() // never unlocked
+	osthread.Go(func() {
 		done <- panics.Call(nil, "sandbox", func() error { return f(unix.Gettid()) })
-	}()
+	})
 	return <-done
 }
 

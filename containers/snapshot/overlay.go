@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/skiff-k8s/skiff/internal/fstree"
+	"github.com/skiff-k8s/skiff/internal/osthread"
 )
 
 // maxOptions is what mount(2) takes as options: one page, with its final zero.
@@ -124,9 +124,7 @@ func copyRootAttributes(from, to string) error {
 // inDirectory runs f on a thread of its own whose working directory is dir.
 func inDirectory(dir string, f func() error) error {
 	done := make(chan error, 1)
-	go func() {
-		// Never unlocked: the thread ends with its changed state.
-		runtime.LockOSThread()
+	osthread.Go(func() {
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
 			done <- fmt.Errorf("unshare working directory: %w", err)
 			return
@@ -136,7 +134,7 @@ func inDirectory(dir string, f func() error) error {
 			return
 		}
 		done <- f()
-	}()
+	})
 	return <-done
 }
 

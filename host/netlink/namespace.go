@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/internal/osthread"
 )
 
 // EnsureNamespace makes a network namespace that lives on as a mount at path, with its
@@ -109,9 +110,8 @@ func Enter(path string) error {
 // OnThread runs f on a thread that ends with it, whatever namespaces f has entered.
 func OnThread(f func() error) error {
 	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread() // never unlocked: the thread ends with this goroutine
+	osthread.Go(func() {
 		done <- f()
-	}()
+	})
 	return <-done
 }

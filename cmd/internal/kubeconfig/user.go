@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"os"
 	"os/user"
-	"runtime"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/skiff-k8s/skiff/internal/osthread"
 )
 
 // User is the owner of a kubeconfig.
@@ -45,18 +46,13 @@ func (u User) do(f func() error) error {
 		return f()
 	}
 	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked: the thread exits with this goroutine
-		if unix.Gettid() == unix.Getpid() {
-			// The main thread cannot exit. While it is locked, the next attempt gets another.
-			defer runtime.UnlockOSThread()
-			result <- u.do(f)
-		} else if err := u.assume(); err != nil {
+	osthread.Go(func() {
+		if err := u.assume(); err != nil {
 			result <- fmt.Errorf("switch to user %d: %w", u.uid, err)
 		} else {
 			result <- f()
 		}
-	}()
+	})
 	return <-result
 }
 
